@@ -1,11 +1,13 @@
 // Drives all the locks of one thread from a single timer, and has them renew their leases together.
-// Otherwise a hundred locks would wake the program a hundred times as often as one.
+// With a timer each, a hundred locks would wake the program a hundred times as often.
 //
-// Each lock has a *holder*, the state machine in run/lease-holder.ts, which takes inputs and
-// returns *effects* for us to carry out. Two of the inputs are a *tick*, which makes the holder
-// check its deadline, and a *reminder*, which makes it renew now. To *confirm* a lease is to renew
-// it with a blocking request. A holder asks for that when it finds that the event loop has been
-// stalled.
+// Each lock has a *holder*, the state machine in run/lease-holder.ts. It takes inputs and returns
+// effects to carry out.
+//
+// - A *tick* is the input that makes the holder check its deadline.
+// - A *reminder* is the input that makes it renew now.
+// - *Confirming* is renewing with a blocking request. A holder asks for it after the event loop has
+//   stalled.
 
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
 import { HOST_CLOCKS, type Instant, instantOf } from '../../run/deadline.ts';
@@ -63,8 +65,8 @@ class ActiveLocks {
         const [effect] = lock.tick();
         if (effect?.kind !== 'renew') notRenewing.push(lock);
       }
-      // If one lock has started a renewal, we remind the others. That way they all share one
-      // request, no matter when each was granted.
+      // If any lock has started a renewal, remind the others, so that their renewals go out in the
+      // same request.
       if (notRenewing.length === locks.length) return;
       for (const lock of notRenewing) lock.step({ kind: 'reminder' });
     } finally {
@@ -85,8 +87,8 @@ class ActiveLocks {
   confirmAll(socketPath: string, timeoutMs: number): void {
     const locks = this.#locksFrom(socketPath);
     const clients = locks.map(({ clientId }) => clientId);
-    // No callback can run while we block, so the lock with the earliest deadline limits the
-    // timeout.
+    // While we block, no callback can learn that its lock is lost. So the held lock with the
+    // earliest deadline limits the timeout.
     const now = instantOf(HOST_CLOCKS);
     const limitsMs = [...this.#locks]
       .filter(({ holder }) => holder.phase === 'held')
@@ -108,11 +110,10 @@ let lastInstant: Instant | null = null;
 
 /**
  * Returns the current time, cached for up to a millisecond. An `Instant` includes the boot clock,
- * which keeps counting during a suspend. That clock comes from a file in /proc, and reading it for
- * each lock would cost more than the rest of a tick.
+ * which we read from /proc. Doing that for each lock would cost more than the rest of a tick.
  *
- * If the machine is suspended within that millisecond, the cached time doesn't show it. The next
- * tick does, just as if the suspend had begun a moment later.
+ * The cache can hide a suspend that begins within that millisecond. That is harmless: the next tick
+ * sees it, as if it had begun a moment later.
  */
 export function recentInstant(): Instant {
   if (lastInstant === null || Math.floor(HOST_CLOCKS.hrMs()) !== Math.floor(lastInstant.hrMs)) {

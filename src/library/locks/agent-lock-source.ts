@@ -1,15 +1,16 @@
-// Obtains locks from the local agent. This is the `LockSource` behind `connect()`, and
-// lock-source.ts documents its public methods, and terms such as a job's *tick*.
+// Obtains locks from the local agent. This is the `LockSource` behind `connect()`. lock-source.ts
+// documents its methods, and defines a job's *tick*.
 //
-// Unless it has `ifAvailable`, a request first waits behind this program's other requests for the
-// same lock (lock-queue.ts). Then it waits for a permit to contact the agent (permits.ts), and
-// reads the agent's answers until it is granted the lock (await-decision.ts). Finally it *takes up*
-// the grant by renewing the lease once, after which the work may start (held-lock.ts).
+// A request takes these steps:
 //
-// Much of this file deals with an agent that is unavailable. At boot, a program may well start
-// before its agent, and an upgrade restarts the agent while the program runs. Neither should make a
-// request fail, so we retry. But a program that waits forever in silence is hard to debug, so
-// trouble-reporter.ts says why it is waiting.
+// 1. Wait behind this program's other requests for the lock (lock-queue.ts). `ifAvailable` skips
+//    this step.
+// 2. Wait for a permit to contact the agent (permits.ts).
+// 3. Read the agent's answers until it grants the lock (await-decision.ts).
+// 4. *Take up* the grant by renewing the lease once (held-lock.ts). Now the work may start.
+//
+// The agent may be unavailable, for example at boot or during an upgrade. We then retry, and
+// trouble-reporter.ts tells the program why it is waiting.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GRACE_MS, type LeaseHeldJson, type LeaseMessageJson } from '../../api-types.ts';
@@ -43,9 +44,9 @@ const BUSY_RETRY_MS = 1000;
 /** How long a request with `ifAvailable` waits for a decision. */
 const IF_AVAILABLE_TIMEOUT_MS = 5000;
 /**
- * How often we check whether a job on another host has finished. This must be shorter than
- * `LINGER_AFTER_CRASH_MS` (jobs/periodic-jobs.ts), or that host's agent could shut down before we
- * have learned from it that the job crashed.
+ * How often we check whether a job on another host has finished. Keep this below
+ * `LINGER_AFTER_CRASH_MS` (jobs/periodic-jobs.ts). Only that host's agent knows whether the job
+ * crashed, and it may shut down after that time.
  */
 const JOB_POLL_MS = 2000;
 
@@ -56,8 +57,8 @@ type Attempt =
   | ObtainResult
   | { readonly kind: 'retry'; readonly afterMs: number }
   /**
-   * We chose the socket before the agent had started, and this user turns out to have no access to
-   * it. The next attempt uses another of the agent's sockets.
+   * This user may not use the socket that we chose before the agent had started. The next attempt
+   * uses another of the agent's sockets.
    */
   | { readonly kind: 'wrong-socket' };
 
@@ -77,8 +78,8 @@ export class AgentLockSource implements LockSource {
   #hasAnswered = false;
   #hasWarnedOfMissedGrants = false;
   /**
-   * One reporter for each `onTrouble` callback. A scheduled job makes a new request for every run
-   * but passes the same callback, so it doesn't warn about the same outage each time.
+   * One reporter for each `onTrouble` callback. All runs of a scheduled job pass the same callback,
+   * so they report an outage only once between them.
    */
   readonly #reporters = new WeakMap<OnTrouble, TroubleReporter>();
 
@@ -112,8 +113,8 @@ export class AgentLockSource implements LockSource {
       return await this.#obtainWithRetries(name, options, signal);
     } catch (error) {
       if (error !== timeout.reason) throw error;
-      // The agent hasn't decided in time. Like a fenced agent, it can't give us the lock right now,
-      // so the caller gets the same reason.
+      // The agent hasn't decided in time. We report `fenced`, which stands for any case in which
+      // this host can't get locks right now.
       return unavailable('fenced');
     } finally {
       unlink();
@@ -128,15 +129,14 @@ export class AgentLockSource implements LockSource {
   ): Promise<ObtainResult> {
     const { onWait, finishMs = 0, keepsWaiting } = options;
     const { slots, priority, atS, graceMs, overrun } = lockTerms(name, options);
-    // When a request is canceled, the next one takes over its place at the agent, but only if both
-    // have the same options. So each set of options gets its own queue. In a mixed queue, the next
-    // request would often have to start over, and might time out before its grant.
+    // Each set of options gets its own queue. When a request is canceled, the next in the queue
+    // takes over its place at the agent, and that only works if their options match.
     const key = [this.#lockClient.socketPath, name, slots, priority, atS, graceMs, overrun].join(
       ' ',
     );
     const result = await waitInQueue(key, {
-      // A request for a tick never hands over its place. Even when it is canceled, it must learn
-      // from the agent whether that tick has run.
+      // A request for a tick keeps its place to itself: even when canceled, it must learn whether
+      // the tick has run.
       takeoverKey: atS === undefined ? String(keepsWaiting) : null,
       onWait,
       waitSignal,
@@ -156,8 +156,8 @@ export class AgentLockSource implements LockSource {
   }
 
   /**
-   * Asks the agent for the lock, and retries until it gets a decision. The agent may be busy,
-   * restarting or not yet running.
+   * Asks the agent for the lock, and retries while the agent is busy or down. With `ifAvailable`,
+   * returns `fenced` if the retry fails too.
    */
   async #obtainWithRetries(
     name: string,
@@ -226,9 +226,9 @@ export class AgentLockSource implements LockSource {
       const isDenied = error instanceof ApiUnreachable && error.code === 'permission-denied';
       if (isDenied && this.#lockClient.socketPath !== socketPath) return { kind: 'wrong-socket' };
 
-      // If this host has reached its limit of leases, a plain request fails, since the caller can
-      // ask for fewer locks. `hold` and `schedule` retry instead, because other programs on the
-      // host shouldn't be able to end their work by using up the leases.
+      // `too-many-leases` is temporary, but a plain request fails on it, since its caller can ask
+      // for fewer locks. `hold` and `schedule` retry, or another program could end their work by
+      // using up the host's leases.
       if (!isTemporary(error) || (hasTooManyLeases(error) && !options.keepsWaiting)) throw error;
       observer.onTemporaryError(error);
       return { kind: 'retry', afterMs: error instanceof ApiError ? BUSY_RETRY_MS : RETRY_MS };
@@ -250,8 +250,8 @@ export class AgentLockSource implements LockSource {
       onAnswer: (message) => {
         this.#hasAnswered = true;
         lastError = null;
-        // A grant, or a wait with a `cause`, shows that the agent is working. Any other wait means
-        // that it can't grant locks at all, as when it isn't quorate.
+        // A grant, or a `wait` message with a `cause`, shows that the agent is working. Without a
+        // `cause`, it can't grant any lock, for example because it isn't quorate.
         if (isHeld(message) || message.cause !== undefined) reporter.endOutage();
         else this.#reportTrouble(reporter, notQuorateError(message.reason));
       },
@@ -261,8 +261,8 @@ export class AgentLockSource implements LockSource {
         this.#reportTrouble(reporter, error);
       },
       onMissedGrant: () => {
-        // Warn only the second time. One missed grant needn't be the program's fault, since the
-        // host may have been fenced just then.
+        // Warn at the second miss. The first needn't be the program's fault: the host may have been
+        // fenced just then.
         missedGrantCount += 1;
         if (missedGrantCount === 2) this.#warnOfMissedGrants(name);
       },
@@ -285,8 +285,8 @@ export class AgentLockSource implements LockSource {
   }
 
   /**
-   * Passes an error to the reporter. It is urgent if the host has too many leases, or if we have
-   * never heard from the agent and it doesn't seem to be running.
+   * Passes an error to the reporter. Two errors are urgent: the host has too many leases, or the
+   * agent has never answered us and seems to be down.
    */
   #reportTrouble(reporter: TroubleReporter, error: ApiUnreachable | ApiError): void {
     reporter.report(error, hasTooManyLeases(error) || (!this.#hasAnswered && !isBusy(error)));
@@ -341,16 +341,15 @@ export class AgentLockSource implements LockSource {
     for (;;) {
       try {
         const { turns, lastRun } = await this.#history(name);
-        // Keep following the run that we saw first, even if a later one starts. The lock's history
-        // has one *turn* for each holder, and we find the run's turn by its fencing token.
+        // `lastRun` is the fencing token of the latest run. Keep the first one that we see, in case
+        // another run starts. `turns` lists the lock's recent holders.
         runToken ??= lastRun;
         const turn = turns.find(({ token }) => token === runToken);
         if (turn === undefined) return false;
         if (turn.isLost) return true;
         if (turn.endedAt !== null) {
-          // Only the agent on the host that ran the job knows whether the program crashed, so we
-          // ask that agent. If it doesn't answer, we get an error and retry, rather than concluding
-          // that the run was fine.
+          // Only the agent on the job's host knows whether the program crashed, so ask it. If it
+          // doesn't answer, this throws and we retry.
           const holderHistory = await this.#history(name, turn.member);
           return holderHistory.turns.some(({ token, isLost }) => token === runToken && isLost);
         }
@@ -361,9 +360,7 @@ export class AgentLockSource implements LockSource {
     }
   }
 
-  /**
-   * Returns the lock's recent holders, as known to the agent of `member`, or by default to ours.
-   */
+  /** Returns the lock's recent holders. Asks the agent of `member`, or ours by default. */
   #history(name: string, member?: string): Promise<LockHistoryJson> {
     return this.#readClient.read(`/v1/locks/${encodeURIComponent(name)}`, member);
   }
@@ -407,8 +404,8 @@ export function lockTerms(name: string, options: Partial<ObtainOptions>): LockOr
     previousAtS: toUnixS(context.previousMs),
     ...(Number.isFinite(context.nextMs) && { nextAtS: toUnixS(context.nextMs) }),
   };
-  // The agent knows no ticks, but grants a job's lock once per period (jobs/period.ts). So we send
-  // a tick as a period of one second.
+  // The agent has no notion of ticks. It grants a job's lock once per period (jobs/period.ts), so
+  // we send a tick as a period of one second.
   const period = tick && { everyS: 1, atS: Math.floor(tick.getTime() / 1000), nextByS };
   return { name, slots, priority, graceMs, overrun, ...period, ...adjacent };
 }
@@ -431,8 +428,8 @@ function lastRunOf(
 }
 
 /**
- * Holds a request's permit (permits.ts) while the request keeps the agent busy, and releases it
- * early if the request has to wait.
+ * Holds one request's permit (permits.ts), and gives it back early if the request has to wait for
+ * the lock.
  */
 class RequestPermit {
   readonly #release: () => void;
@@ -443,12 +440,12 @@ class RequestPermit {
   }
 
   onMessage(message: LeaseMessageJson): void {
-    // Don't keep the permit while we wait for the lock's current holder. That holder may be in this
-    // program and need a permit for another lock, which would be a deadlock.
+    // Give the permit back if we have to wait for the lock's holder. The holder may be this
+    // program, waiting for a permit for another lock, and then we would deadlock.
     if (!isHeld(message) && message.cause !== 'deciding') this.#release();
-    // `deciding` means that the lock is free and about to be assigned. But even that may depend on
-    // other holders, as when the cluster has reached its limit of locks. So we keep the permit for
-    // one lease duration at most.
+    // `deciding` means that the lock is free and about to be assigned. Even that can wait for other
+    // holders, if the cluster is at its limit of locks. So we keep the permit for one lease
+    // duration at most.
     this.#timer ??= setTimeout(this.#release, message.leaseMs);
   }
 

@@ -1,7 +1,7 @@
-// Reads the agent's stream of answers to one request for a lock, until they amount to a decision.
+// Reads the agent's answers to one lock request until the request is decided.
 //
-// A job requests its lock with a *tick*, which is the scheduled time of one run. The cluster grants
-// each tick only once, and tells all other hosts that it has already run.
+// A job requests its lock with a *tick*, the scheduled time of one run. One program gets to run
+// each tick, and the others are told that it has already run.
 
 import type { LeaseHeldJson, LeaseMessageJson } from '../../api-types.ts';
 import type { LeaseClient } from '../../run/lease-client.ts';
@@ -22,8 +22,8 @@ type Answer =
   | { readonly kind: 'granted'; readonly grant: LeaseHeldJson }
   | { readonly kind: 'already-run' }
   /**
-   * Another program was granted the tick, but may not have started the job yet. A schedule keeps
-   * waiting in this case, so that it can run the tick itself if that program turns out to hang.
+   * Another program was granted the tick, but may not have started the job yet. A scheduled job
+   * keeps waiting, so that it can run the tick if that program hangs.
    */
   | { readonly kind: 'provisionally-run' }
   /** We would have to wait, which `ifAvailable` rules out. */
@@ -51,8 +51,8 @@ export async function awaitDecision(
       if (answer.kind === 'waiting' || answer.kind === 'refused') explainWait(message, options);
     }
   } catch (error) {
-    // Canceling closes the stream, which may make `next` throw. If another program has the tick, we
-    // ignore that error, so that the caller gets `done` and doesn't report the run as missed.
+    // Canceling closes the stream, which may make `next` throw. Ignore that if another program has
+    // the tick. The caller then gets `done`, and doesn't report the run as missed.
     const isTickCovered = signal.aborted && answer.kind === 'provisionally-run';
     if (!isTickCovered) throw error;
   } finally {
@@ -87,8 +87,8 @@ function explainWait(message: LeaseMessageJson, { onWait }: ObtainOptions): void
 }
 
 /**
- * Turns the last answer into a decision. Cancellation overrides every answer except that the tick
- * has run, which the caller needs to know even if it has stopped waiting.
+ * Turns the last answer into a decision. A canceled request still gets `done` if another program
+ * has its tick, so that the run doesn't count as missed.
  */
 function decide(lastAnswer: Answer, isCanceled: boolean): Decision {
   if (lastAnswer.kind === 'already-run') return unavailable('done');

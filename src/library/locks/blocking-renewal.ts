@@ -1,5 +1,5 @@
-// Renews leases synchronously. A program whose event loop was blocked uses this to confirm that it
-// still holds its locks before any of its callbacks run again (run/lease-holder.ts says why).
+// Renews leases synchronously. After its event loop was blocked, a program must find out whether it
+// still holds its locks before its callbacks run again (run/lease-holder.ts says why).
 //
 // Node has no blocking sockets. But a Unix socket connects at once, so we can write the request to
 // its file descriptor, and poll the descriptor for the answer.

@@ -1,10 +1,11 @@
-// Implements `cluster.close()` for locks: it cancels the requests that are waiting, tells running
-// work to stop, and waits for that work to end.
+// Implements `cluster.close()` for locks: it cancels waiting requests, tells running work to stop,
+// and waits for that work to end. It has two phases:
 //
-// This happens in two phases. Suppose a job is running when the program closes, and needs a second
-// lock to finish. If all requests were refused at once, the job would fail halfway, and nobody
-// would repeat it. So jobs are told to stop first, and everything else only once the jobs have
-// ended or used up their time to finish.
+// 1. Stop the scheduled jobs, and give running ones time to finish.
+// 2. Stop everything else, and refuse all requests.
+//
+// Jobs go first because a running job may need another lock to finish. If we refused that lock, the
+// job would fail halfway, and nobody would repeat it.
 
 import { setMaxListeners } from 'node:events';
 import { GRACE_MS } from '../../api-types.ts';
@@ -26,15 +27,17 @@ type Phase =
   | 'finishing-jobs'
   | 'closed';
 
-/** A request, job or schedule that `close` waits for. `name` is the name of its lock. */
+/**
+ * A request, a run of a job, or a whole schedule that `close` waits for. `name` is its lock's name.
+ */
 interface PendingWork {
   readonly name: string;
   readonly graceMs?: number | undefined;
 }
 
 /**
- * What a request gets from `admit`. `cancelWait` and `stopWork` are separate, because the caller's
- * own signal only limits the wait for the lock, and must not abort work that has started.
+ * What `register` returns. There are two signals because the caller's own signal normally cancels
+ * only the wait, and not work that has started.
  */
 export interface Admission {
   /** Aborts when the caller or `close` no longer wants to wait for the lock. */
@@ -50,7 +53,7 @@ export class Closing {
   #phase: Phase = 'open';
   readonly #stopJobs = new AbortController();
   readonly #stopAll = new AbortController();
-  /** Each key is a promise that resolves when its work has ended. */
+  /** The work that `close` waits for, keyed by a promise that resolves when the work ends. */
   readonly #pending = new Map<Promise<void>, PendingWork>();
   #runningJobCount = 0;
 
@@ -70,8 +73,8 @@ export class Closing {
   }
 
   /**
-   * Registers a request, so that `close` cancels it and waits until its `end` is called. `signal`
-   * is the one that the program passed with the request.
+   * Registers a request. `close` will cancel it, and wait until `end` is called. `signal` is the
+   * program's own signal for this request.
    */
   admit(kind: 'job' | 'request', pending: PendingWork, signal: AbortSignal | undefined): Admission {
     const stopWork = kind === 'job' ? this.#stopJobs.signal : this.#stopAll.signal;
@@ -97,10 +100,7 @@ export class Closing {
     };
   }
 
-  /**
-   * Runs a job's callback. Meanwhile, `close` holds off canceling other requests, in case the job
-   * needs them to finish.
-   */
+  /** Runs a job's callback. `close` delays its second phase for the job, up to a timeout. */
   async runJob<T>(pending: PendingWork, job: () => T | PromiseLike<T>): Promise<T> {
     const untrack = this.track(pending);
     this.#runningJobCount += 1;
@@ -114,8 +114,8 @@ export class Closing {
   }
 
   /**
-   * Stops the jobs and then all other work, and waits for both. Each wait has a timeout, because
-   * `close` may have been called from one of the callbacks that we wait for.
+   * Stops the jobs and then all other work, and waits for both. Each wait has a timeout, or a
+   * callback that awaits `close` would wait for itself forever.
    */
   async close(): Promise<void> {
     if (this.#phase === 'open') this.#beginClosing();

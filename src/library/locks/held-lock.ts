@@ -1,15 +1,13 @@
-// A lock that this process holds, from the grant until it is released. This is the library's part
-// of rule R4 in quorum/RULES.md: work must stop promptly once its lease is lost.
+// A lock that this process holds, from the grant until its release. Work must stop promptly once
+// its lease is lost (R4 in quorum/RULES.md).
 //
-// The lock's *holder*, the state machine in run/lease-holder.ts, decides when the callback may
-// start and when the lock is lost. This file connects the holder to the agent, the clock and the
-// callback's `signal`. active-locks.ts has the timer that drives the holder, and explains ticks,
-// reminders and confirming.
+// The *holder*, a state machine in run/lease-holder.ts, decides when the callback may start and
+// when the lock is lost. This file connects it to the agent, the clock and the callback's `signal`.
+// active-locks.ts defines ticks, reminders and confirming.
 //
-// A grant alone doesn't let the callback start. We first have to *take up* the grant, by renewing
-// the lease once. After a loss, the callback has the cluster's stop time, T_stop, to return. If it
-// runs on, we print a warning or, for `overrun: 'kill'`, the *guard* kills this process
-// (process-guard.ts).
+// Before the callback may start, we *take up* the grant by renewing the lease once. After a loss,
+// the callback must return within T_stop, the cluster's stop time. If it doesn't, we print a
+// warning. With `overrun: 'kill'`, a *guard* process kills ours instead (process-guard.ts).
 
 import type { LeaseHeldJson } from '../../api-types.ts';
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
@@ -24,10 +22,10 @@ import { processGuard } from './process-guard.ts';
 
 /** The part of T_stop that is reserved for killing the process (R4). */
 const KILL_RESERVE_MS = 100;
-/** We give up on a grant that we haven't managed to take up within this many lease durations. */
+/** The timeout for taking up a grant, in lease durations. */
 const TAKE_UP_LEASES_MAX = 2;
 
-/** The locks whose callbacks are running, which includes lost ones that are still stopping. */
+/** The locks whose callbacks are running. A lost lock stays here until it is released. */
 const runningLocks = new Set<HeldLock>();
 
 export class HeldLock implements ObtainedLock, ActiveLock {
@@ -40,8 +38,8 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   /** True for `overrun: 'kill'`. */
   readonly #isGuarded: boolean;
   /**
-   * How long the work may continue before we abort its signal in a planned stop, such as a move of
-   * the lock. If the lock is lost, the signal aborts at once.
+   * How long the work may continue after a planned stop, such as a move of the lock, before we
+   * abort its signal. A loss aborts the signal at once.
    */
   finishMs: number;
   #finishTimer: NodeJS.Timeout | undefined;
@@ -98,8 +96,9 @@ export class HeldLock implements ObtainedLock, ActiveLock {
     });
     const cancel = (): void => this.#resolveTakeUp(false);
     waitSignal.addEventListener('abort', cancel);
-    // In a slow program, every renewal may have expired by the time we read the answer. Without a
-    // timeout, the callback would never start, while our renewals kept the lock from other hosts.
+    // A slow program may read every renewal's answer too late, when it has already expired. Without
+    // this timeout, the callback would never start, yet our renewals would keep the lock from other
+    // hosts.
     const timeout = setTimeout(cancel, TAKE_UP_LEASES_MAX * this.#grant.leaseMs);
     activeLocks.add(this);
     this.step({ kind: 'message', message: this.#grant });
@@ -118,10 +117,10 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   }
 
   tick(): readonly HolderEffect[] {
-    // A tick may make the holder confirm its lease, which blocks the event loop. That could keep
-    // the callbacks of other locks from learning of a loss, or from stopping in time. So while any
-    // callback is running, a lock that we haven't taken up yet must not start a confirmation. It is
-    // still renewed whenever a running lock confirms, because `confirmAll` includes it.
+    // A tick may make the holder confirm its lease, which blocks the event loop. Running callbacks
+    // of other locks could then fail to stop in time. So a lock that we haven't taken up yet may
+    // only start a confirmation if no callback is running. It still takes part in the others'
+    // (`confirmAll`).
     const mustNotBlock = this.holder.phase === 'granted' && runningLocks.size > 0;
     return this.step({ kind: 'tick', mustNotBlock });
   }
@@ -138,9 +137,9 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   }
 
   async release(exitCode: number | null): Promise<void> {
-    // We wait for a permit (permits.ts) and then for the agent's answer, for as long as the lease
-    // lasts. Hanging up sooner would only add to a slow agent's work. If we have no permit by the
-    // end of the lease, we send the release anyway.
+    // We wait for a permit (permits.ts), and then for the agent's answer, until the lease ends.
+    // Hanging up sooner would only add to a slow agent's work. If no permit comes in time, we send
+    // the release without one.
     const timeoutMs = Math.floor(this.remainingMs());
     const giveUpAtMs = HOST_CLOCKS.hrMs() + timeoutMs;
     const wasLost = this.holder.phase === 'lost';
@@ -164,9 +163,9 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   step(input: HolderInput): readonly HolderEffect[] {
     if (!activeLocks.has(this)) return [];
     const effects = this.holder.step(input, recentInstant());
-    // Update the guard only if the time of the kill may have moved. Ticks and reminders are
-    // frequent, and normally leave that time unchanged. The exception is when they send a renewal:
-    // until the callback starts, the time of the kill counts from our latest renewal request.
+    // Ticks and reminders are frequent, so skip the guard's update for them unless they send a
+    // renewal. A renewal can move the kill time: until the callback starts, it counts from our
+    // latest renewal request.
     const isTickOrReminder = input.kind === 'tick' || input.kind === 'reminder';
     const mayHaveMovedKillTime = !isTickOrReminder || effects[0]?.kind === 'renew';
     if (this.#isGuarded && mayHaveMovedKillTime) this.#updateGuard();
@@ -216,8 +215,8 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   }
 
   /**
-   * Returns how long until the guard should kill the process or, without a guard, we should warn.
-   * If the machine was paused, the result may already be negative.
+   * Returns the time until the guard should kill the process. Without a guard, we warn at that
+   * time. It can be negative after the machine was paused.
    */
   #killInMs(): number {
     return this.holder.stopInMs(recentInstant()) - KILL_RESERVE_MS;
@@ -226,8 +225,8 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   /** Tells the guard when to kill the process for this lock, or that there is no need to. */
   #updateGuard(): void {
     if (this.holder.phase === 'waiting') return processGuard.cancelKill(this);
-    // `afterLossMs` is only for the guard's message. After a pause of the machine, the lease may
-    // have been over for longer than T_stop.
+    // `afterLossMs` is only for the guard's message. It is normally just under T_stop, but can be
+    // longer if the machine was paused.
     const overdueMs = -this.holder.leftMs(recentInstant());
     const afterLossMs = Math.max(this.holder.stopMs - KILL_RESERVE_MS, overdueMs);
     processGuard.killIn(this, this.#killInMs(), this.holder.phase === 'lost' ? afterLossMs : null);

@@ -1,7 +1,7 @@
 // Checks the arguments of lock requests and scheduled jobs.
 //
-// Plain JavaScript can pass anything, and being lenient would be dangerous here. If we ignored a
-// misspelled `overrun: 'kill'`, the program would seem fine until the day two hosts work at once.
+// We are strict, because plain JavaScript can pass anything. If we ignored a misspelled `overrun:
+// 'kill'`, the program would seem fine until two hosts did the same work at once.
 
 import { isDate } from 'node:util/types';
 import { GRACE_MS } from '../../api-types.ts';
@@ -36,8 +36,8 @@ export function checkUsage(
 }
 
 /**
- * Throws a TypeError unless `name` is a string. Users of the Redlock library are used to passing an
- * array, and `['billing']` would otherwise be silently converted to a string.
+ * Throws a TypeError unless `name` is a string. Users who come from Redlock may pass an array, and
+ * `['billing']` would silently be converted to a string.
  */
 export function checkName(name: unknown): void {
   if (typeof name !== 'string') throw new TypeError(`the lock name is not a string: ${USAGE}`);

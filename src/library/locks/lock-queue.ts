@@ -1,14 +1,13 @@
 // Queues this program's requests for the same lock.
 //
 // A program may request one lock a thousand times at once, and each request that waits at the agent
-// costs a connection. So only the oldest in a queue goes to the agent, and the rest wait here.
-// There is one queue for each lock and set of options. A queue for all locks could deadlock,
-// because a program may hold on to one lock until it gets another.
+// costs a connection. So only the oldest goes to the agent, and the rest wait here. Each lock and
+// set of options has its own queue. A single queue could deadlock, because a program may hold one
+// lock until it gets another.
 //
-// If the requests in a long queue have timeouts, each has little time left when it reaches the
-// front. If it then had to start over at the agent, it would time out before its grant, and so
-// would all that follow. So when the oldest request is canceled, the next one *takes over* its
-// place at the agent.
+// When the oldest request is canceled, the next one *takes over* its place at the agent. This
+// matters if requests have timeouts: in a long queue, each reaches the front with little time left.
+// If each had to start over at the agent, they would all time out before their grants.
 
 import type { ObtainOptions, ObtainResult } from './lock-source.ts';
 
@@ -16,13 +15,13 @@ type OnWait = ObtainOptions['onWait'];
 
 interface QueuedRequest {
   /**
-   * A request can take over from another that has the same key. Null if it must not take over or be
-   * taken over.
+   * A request can only take over from one with the same key. Null rules out a takeover in either
+   * direction.
    */
   readonly takeoverKey: string | null;
   readonly onWait: OnWait;
   readonly waitSignal: AbortSignal;
-  /** Asks the agent. `notify` tells all requests in the queue why they wait. */
+  /** Asks the agent. It calls `notify` to tell all requests in the queue why they are waiting. */
   readonly obtain: (notify: OnWait, signal: AbortSignal) => Promise<ObtainResult>;
 }
 
@@ -34,7 +33,7 @@ interface Waiter extends QueuedRequest {
 interface Queue {
   /** The waiting requests, oldest first. */
   readonly waiters: Set<Waiter>;
-  /** The arguments of the latest call to `onWait`, which we repeat for requests that join later. */
+  /** The arguments of the latest `onWait` call. We repeat them for requests that join later. */
   lastNotice: Parameters<OnWait> | null;
   /** Cancels the request that is currently at the agent. */
   withdrawal: AbortController;
@@ -85,7 +84,7 @@ async function serve(key: string, queue: Queue): Promise<void> {
     queue.withdrawal = new AbortController();
     const result = obtain(notify, queue.withdrawal.signal);
     await result.catch(() => {});
-    // If the request that we sent was canceled meanwhile, the result goes to the one that took
+    // The result goes to the oldest request. That is the one we sent, unless another has taken
     // over.
     const [oldest] = queue.waiters;
     oldest!.settle(result);
@@ -94,8 +93,8 @@ async function serve(key: string, queue: Queue): Promise<void> {
 }
 
 /**
- * Handles a canceled request. If it is at the agent and nobody can take over, we withdraw it there,
- * and `serve` settles it. Otherwise it just leaves the queue.
+ * Handles a canceled request, which normally just leaves the queue. If it is at the agent and the
+ * next request can't take over, we abort it there, and `serve` settles it.
  */
 function cancel(queue: Queue, waiter: Waiter): void {
   const [oldest, next] = queue.waiters;

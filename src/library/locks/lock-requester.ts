@@ -1,5 +1,5 @@
-// Requests a lock from a `LockSource` on the program's behalf. It checks the lock's name first, and
-// tells the program why it has to wait, through `onWait`, warnings and the message of a timeout.
+// Checks a lock's name, and requests the lock from a `LockSource`. If the program has to wait, this
+// file tells it why: through `onWait`, in warnings, and in the error after a timeout.
 
 import { isInternalLock, LOCK_NAME, LOCK_NAME_RULE } from '../../api-types.ts';
 import { escapeText } from '../../base/escape.ts';
@@ -26,10 +26,7 @@ export class LockRequester {
     this.#source = source;
   }
 
-  /**
-   * Throws if the name isn't allowed, or the source says that this program can't hold locks with
-   * these options.
-   */
+  /** Throws if the name isn't allowed, or this program can't hold locks with these options. */
   check(name: string, { overrun }: LockOptions): void {
     this.#source.check({ overrun });
     if (!LOCK_NAME.test(name)) {
@@ -52,8 +49,8 @@ export class LockRequester {
   }
 
   /**
-   * Waits until the lock is obtained or turns out to be unavailable. Rejects if `waitSignal` aborts
-   * first. If the signal timed out, the error is a `LockError` that says what we were waiting for.
+   * Waits until the lock is obtained or turns out to be unavailable. Rejects if `waitSignal`
+   * cancels the wait. A timeout becomes a `LockError` that says what we were waiting for.
    */
   async obtain(
     name: string,
@@ -69,8 +66,8 @@ export class LockRequester {
       try {
         if (!isBrief) onWait?.({ reason: escapeText(reason), holder });
       } catch (thrown) {
-        // Don't rethrow. One loop in lock-queue.ts notifies all requests for this lock, and an
-        // error here would affect the others.
+        // Don't rethrow: lock-queue.ts notifies all requests for this lock in one loop, and an
+        // error would break it.
         process.emitWarning(`onWait for the lock ${name} failed: ${thrown}`, {
           code: 'QUORATE_WORK_FAILED',
         });
@@ -109,7 +106,7 @@ export class LockRequester {
   }
 }
 
-/** Prints a warning that the request for this lock is waiting, with the error as the reason. */
+/** Prints a warning that the request for this lock is waiting, and why. */
 export function warnOfWait(name: string, { message, hint }: ApiUnreachable | ApiError): void {
   process.emitWarning(`the program is waiting for the lock ${name}: ${message}`, {
     code: 'QUORATE_WAITS',

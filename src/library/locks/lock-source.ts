@@ -1,11 +1,10 @@
-// Defines `LockSource`, which is where a program's locks come from: the agent
-// (agent-lock-source.ts), or memory in `quorate/testing`. A source only obtains locks. The code
-// that runs the program's work under them is the same for both sources, so that tests get the same
-// behavior as production.
+// Defines `LockSource`, where a program's locks come from: the agent (agent-lock-source.ts), or an
+// in-memory fake in `quorate/testing`. A source only obtains locks. Both share the code that runs
+// work under a lock, so tests behave like production.
 //
 // A *tick* is the scheduled time of one run of a job. The cluster grants a job's lock once per
-// tick. Each run also sets the job's *deadline*, by which the next run has to start. If none does,
-// the agents report the job as overdue.
+// tick. Each run also sets the job's *deadline*. If the next run hasn't started by then, the agents
+// report the job as overdue.
 
 import type { ApiError, ApiUnreachable } from '../../client/http-client.ts';
 import type {
@@ -18,11 +17,10 @@ import type {
   Unavailable,
 } from '../cluster.ts';
 
-/** A lock that `LockSource` has obtained. */
 export interface ObtainedLock extends Omit<Lock, 'lost'> {
   /**
-   * Rejects if the callback keeps running for so long after a loss that another host may hold the
-   * lock. Only the locks of `quorate/testing` have this.
+   * Rejects if the callback is still running when another host could hold the lost lock. Only the
+   * locks of `quorate/testing` have this.
    */
   readonly overrun?: Promise<never>;
   /** Aborts the signal if the lock was lost while the event loop was blocked. */
@@ -38,9 +36,10 @@ export interface ObtainedLock extends Omit<Lock, 'lost'> {
 
 export interface ObtainOptions extends Omit<LockOptions, 'signal' | 'onWait'> {
   /**
-   * True for `hold` and `schedule`, which wait rather than fail when the host has reached its limit
-   * of leases. A schedule also keeps waiting while another program has been granted its tick, but
-   * may not have started the job.
+   * Whether to keep waiting in these two cases, as `hold` and scheduled runs do:
+   *
+   * - The host has reached its limit of leases.
+   * - Another program was granted our tick, but may not have started the job yet.
    */
   readonly keepsWaiting: boolean;
   /** How long the work may continue in a planned stop before its signal aborts. Default: 0. */
@@ -54,7 +53,7 @@ export interface ObtainOptions extends Omit<LockOptions, 'signal' | 'onWait'> {
    * probably be decided in a moment.
    */
   readonly onWait: (wait: LockWait, isBrief: boolean) => void;
-  /** Called once per outage, if the agent doesn't answer or can't accept the request. */
+  /** Called at most once per outage, when the agent is unreachable or can't grant locks. */
   readonly onTrouble: (error: ApiUnreachable | ApiError) => void;
 }
 
@@ -79,9 +78,12 @@ export function unavailable(reason: Unavailable): UnavailableResult {
 export interface LockSource {
   /** Throws if this program could never hold a lock with these options. */
   check(options: Pick<ObtainOptions, 'overrun'>): void;
-  /** Waits for the lock. With `ifAvailable` or `tick`, it may return why it is unavailable. */
+  /** Waits for the lock. With `ifAvailable` or `tick`, the result may be `unavailable`. */
   obtain(name: string, options: ObtainOptions, waitSignal: AbortSignal): Promise<ObtainResult>;
-  /** Returns the job's last run, or null if it has never run. Waits until that is known. */
+  /**
+   * Waits until the job's last run is known, and returns it. Returns null if it has never run, or
+   * the agent is gossip-only.
+   */
   lastRun(
     name: string,
     waitSignal: AbortSignal,
@@ -95,9 +97,9 @@ export interface LockSource {
   /** Waits for the job's latest run to end, and returns whether its program or host failed. */
   wasInterrupted(name: string, waitSignal: AbortSignal): Promise<boolean>;
   /**
-   * Claims the right to report a problem with `tick`, so that only one program in the cluster does.
-   * Returns the last tick that was already reported, in Unix milliseconds, or minus infinity if
-   * there is none. The claim has succeeded only if that time is before `tick`.
+   * Claims the right to report a problem with `tick`, so that only one program in the cluster
+   * reports it. The claim has succeeded if the result is before `tick`. The result is then the last
+   * tick that was reported, in Unix milliseconds, or minus infinity if there is none.
    */
   claimReport(
     name: string,
@@ -113,8 +115,8 @@ export interface LastScheduledRun {
   /** The run's tick, in Unix milliseconds. */
   readonly atMs: number;
   /**
-   * When the program that ran the job expected the next run, or 0 if it expected none. If the
-   * schedule has been edited since, this may not be a tick of the current schedule.
+   * When the next run was expected at the time, or 0 if none was. The schedule may have been edited
+   * since, so this needn't be one of its ticks.
    */
   readonly nextMs: number;
 }
@@ -131,8 +133,8 @@ export interface AdjacentTicks {
 export type JobProblem = 'failed' | 'missed';
 
 /**
- * Returns the name of the internal lock behind `claimReport`. A program claims a report by
- * requesting this lock with the affected tick, which is granted only once.
+ * Returns the name of the internal lock behind `claimReport`. A program requests it with the
+ * affected tick, and only one program is granted that tick.
  */
 export function reportLockName(name: string, problem: JobProblem): string {
   return `:${problem}:${name}`;

@@ -1,14 +1,12 @@
 // Limits how many lock requests and releases this program sends to its agent at a time.
 //
-// A hundred requests at once keep a slow agent too busy to renew the locks that we already hold,
-// and so do the hundred releases that follow. So each request or release needs a *permit*, and
-// waits here until one is free. Renewals need no permit.
+// A hundred at once can keep a slow agent too busy to renew the locks that we already hold. So each
+// request or release waits here for a *permit*. Renewals need none.
 //
-// If requests with timeouts arrive faster than the agent grants them, the oldest is always about to
-// time out. Served in order, each would be canceled just before its grant, and the program would
-// get no locks at all. So while requests are being canceled, most permits go to the newest, as in
-// the "adaptive LIFO" of Maurer's "Fail at Scale". Requests for the same lock are kept in order by
-// lock-queue.ts.
+// Permits normally go to the oldest waiter. That fails if requests with timeouts arrive faster than
+// the agent grants them: the oldest is always about to time out, so none gets its lock. So while
+// requests are being canceled, most permits go to the newest waiter ("adaptive LIFO" in Maurer's
+// "Fail at Scale"). lock-queue.ts still keeps requests for the same lock in order.
 
 /**
  * The number of permits in each semaphore. More would let the voters decide more locks at once, but
@@ -24,8 +22,8 @@ const NEWEST_TURNS_MAX = 7;
 const semaphores = new Map<string, Semaphore>();
 
 /**
- * Returns the semaphore for requests or releases to one agent. Releases have their own, because the
- * requests that hold all the permits may be waiting for a release.
+ * Returns the semaphore for requests or releases to one agent. Releases have a separate one,
+ * because the requests that hold permits may be waiting for a release.
  */
 export function permitsFor(purpose: 'request' | 'release', socketPath: string): Semaphore {
   const key = `${purpose} ${socketPath}`;
@@ -44,8 +42,8 @@ class Semaphore {
   #newestTurnsLeft = 0;
 
   /**
-   * Waits for a permit, and returns the function that releases it, which is safe to call more than
-   * once. Rejects if `signal` aborts first.
+   * Waits for a permit, and returns a function that releases it. Calling that function twice is
+   * safe. Rejects if `signal` aborts first.
    */
   acquire(signal: AbortSignal): Promise<() => void> {
     return new Promise((resolve, reject) => {
@@ -70,9 +68,7 @@ class Semaphore {
     });
   }
 
-  /**
-   * Gives a permit, if one is free, to the oldest waiter or, after a cancellation, to the newest.
-   */
+  /** Gives a free permit, if any, to the oldest or the newest waiter. */
   #admitNext(): void {
     if (this.#holders.size >= PERMITS) return;
     if (this.#newestTurnsLeft > 0) {

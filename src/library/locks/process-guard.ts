@@ -1,13 +1,12 @@
-// Implements `overrun: 'kill'`: kills this process if a callback outlives its lock.
+// Implements `overrun: 'kill'`: kills this process if a callback runs on for too long after losing
+// its lock.
 //
-// An AbortSignal can't interrupt a blocked event loop. A callback that is stuck in a long
-// computation would carry on, and write its result after another host has taken the lock. So a
-// second process, the *guard* (run/deadline-guard.ts), kills ours at a deadline, which we push back
-// with each renewal.
+// An AbortSignal can't interrupt a blocked event loop. A callback in a long computation could write
+// its result after another host has taken the lock. So a second process, the *guard*
+// (run/deadline-guard.ts), kills ours at a deadline. Each renewal postpones that deadline.
 //
-// All locks in a thread share one guard, which tracks the earliest of their deadlines and exits
-// with the process. We start it with the first request rather than the first grant, because it
-// takes longer to start than the voters take to decide.
+// The locks of a thread share one guard, which watches their earliest deadline. We start it at the
+// first request, because it takes longer to start than the voters take to grant a lock.
 
 import { hrMs } from '../../base/boot-clock.ts';
 import { DeadlineGuard } from '../../run/deadline-guard.ts';
@@ -27,8 +26,8 @@ interface KillDeadline {
   readonly afterLossMs: number | null;
 }
 
-// The shell script with which the guard kills us. If we have already exited, our pid may have been
-// reused. So the script first checks that the pid is still that of the guard's parent, which is the
+// The shell script with which the guard kills us. Our pid may have been reused if we have already
+// exited, so the script first checks that it is still the guard's parent. The parent's pid is the
 // second field after the name in /proc/PID/stat.
 const KILL_SCRIPT = `read -r line <"/proc/$$/stat"
 set -- \${line##*) }
@@ -64,8 +63,8 @@ class ProcessGuard {
       killScript: KILL_SCRIPT,
       nodeKillScript: KILL_IN_NODE,
       env: { program: String(process.pid), ...MESSAGES },
-      // The pipe to the guard also closes when just this worker thread exits. The thread's
-      // callbacks stop with it, so there is no reason to kill the rest of the process.
+      // The pipe to the guard also closes if only this worker thread exits. Its callbacks stop with
+      // it, so the rest of the process may live.
       killsAtPipeEnd: false,
       killInMs: () => {
         this.#sentDeadlineMs = this.#earliestDeadline()?.[1].killsAtMs ?? Number.POSITIVE_INFINITY;
@@ -109,8 +108,8 @@ class ProcessGuard {
   killIn(lock: GuardedLock, ms: number, afterLossMs: number | null = null): void {
     this.#deadlines.set(lock, { killsAtMs: hrMs() + ms, afterLossMs });
     this.start();
-    // A loss may barely move the deadline, but it changes the message that the guard prints. So
-    // after a loss, we always send an update.
+    // After a loss, always send an update. The deadline may barely move, but the guard's message
+    // changes.
     if (afterLossMs === null) this.#updateGuard();
     else this.#guard?.sendDeadline();
   }

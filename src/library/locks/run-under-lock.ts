@@ -1,14 +1,12 @@
 // Runs a program's work under a lock that it has obtained, and releases the lock afterward.
 //
-// Work that lost its lock must never look like a success. Suppose a callback on host A sees its
-// signal abort, skips its remaining writes, and returns normally. If `request()` resolved, the
-// caller would believe that the work was done. So `request()` rejects whenever the signal has
-// aborted, whatever the callback returned.
+// Interrupted work must never look like a success. A callback may see its signal abort, skip its
+// remaining writes, and return normally. So `request()` rejects if the signal aborted before the
+// callback returned.
 //
-// Successful work shouldn't look like a failure either. If a planned stop, such as `close()`,
-// aborted the signal at once, `request()` would reject for a payment that finishes a moment later,
-// and its caller would repeat the payment. So the callback of `request()`, like a scheduled job,
-// first gets time to finish (`Task.finishMs`).
+// Nor should we interrupt work that is about to succeed. If `close()` aborted the signal at once,
+// `request()` would reject for a payment that completes a moment later, and the caller would pay
+// again. So in a planned stop, requests and jobs first get time to finish (`Task.finishMs`).
 
 import { setMaxListeners } from 'node:events';
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
@@ -21,14 +19,11 @@ export interface Work<T> {
   readonly callback: (lock: Lock) => T | PromiseLike<T>;
   /** Aborts when the program wants the work to stop. We then abort the lock's signal. */
   readonly stopWork: AbortSignal;
-  /**
-   * Extra settings for a request or a job. Null for the work of `hold`, which gets no time to
-   * finish.
-   */
+  /** The settings of a request or a job. Null for `hold`, whose work gets no time to finish. */
   readonly task: Task | null;
 }
 
-/** Work that ends by itself: a request or a job. It may request further locks. */
+/** The settings of work that ends by itself: a request or a job. */
 interface Task {
   /** How long the work may continue after `stopWork` aborts, before we abort the lock's signal. */
   readonly finishMs: number;
@@ -67,8 +62,8 @@ export async function runUnderLock<T>(obtained: ObtainedLock, work: Work<T>): Pr
     if (signal.aborted) exitCode = INTERRUPTED_EXIT_CODE;
     const isOverrun = cause instanceof LockError && cause.code === 'overrun';
     if (!signal.aborted || cause === signal.reason || isOverrun) throw cause;
-    // The callback probably failed because of the abort. So we throw the reason for the abort, with
-    // the callback's error as its cause.
+    // The callback probably failed because of the abort. Throw the abort's reason, and attach the
+    // callback's error as `cause`.
     const { code, message, hint } = signal.reason as LockError;
     throw new LockError(code, message, hint, { cause });
   } finally {
@@ -98,20 +93,18 @@ export function acquiredLock(
 }
 
 /**
- * The signals of the locks under which a job or a `request` callback is running. A nested request
- * may be linked to one of them (`abortWithOuterLock`). The signals of `hold` and `acquire` aren't
- * included: a planned stop aborts those at once, which would leave the nested work no time to
- * finish.
+ * The lock signals of running jobs and `request` callbacks. Only these can abort a nested lock
+ * (`abortWithOuterLock`). The signals of `hold` and `acquire` are left out: a planned stop aborts
+ * them at once, so nested work would get no time to finish.
  */
 const outerSignals = new WeakSet<AbortSignal>();
 
 /**
- * Makes `inner` abort along with `signal`, if `signal` belongs to the lock of a running job or
- * request. Does nothing for any other signal.
+ * Makes `inner` abort along with `signal`, if that is the lock signal of a running job or request.
  *
- * Suppose a job requests a second lock, passes its own signal to that request, and then watches
- * only the inner lock's signal. Without this link, it wouldn't notice the loss of the job's lock,
- * and would keep running alongside the next holder.
+ * Suppose a job requests a second lock with its own signal, and then watches only the inner lock's
+ * signal. Without this link, it would miss the loss of the job's lock, and run alongside the next
+ * holder.
  */
 export function abortWithOuterLock(signal: AbortSignal | undefined, inner: ObtainedLock): void {
   if (signal === undefined || !outerSignals.has(signal) || inner.signal.aborted) return;
@@ -125,9 +118,8 @@ export function abortWithOuterLock(signal: AbortSignal | undefined, inner: Obtai
 }
 
 /**
- * Arranges for the lock's signal to abort `finishMs` after `stop` does, and returns a function that
- * cancels this. If `stop` has already aborted, the signal aborts at once, since there is no work to
- * finish yet.
+ * Aborts the lock's signal `finishMs` after `stop` aborts. Returns a function that cancels this. If
+ * `stop` has already aborted, we don't wait, since no work has started yet.
  */
 function abortAfterStop(stop: AbortSignal, obtained: ObtainedLock, finishMs = 0): () => void {
   let timer: NodeJS.Timeout | undefined;
@@ -145,8 +137,8 @@ function abortAfterStop(stop: AbortSignal, obtained: ObtainedLock, finishMs = 0)
 }
 
 /**
- * Releases the lock. We abort its signal first, so that anything that the work left running, such
- * as a timer, is told to stop before another host can get the lock.
+ * Aborts the lock's signal, and then releases the lock. The work may have left something running,
+ * such as a timer, which must be told to stop before another host gets the lock.
  */
 async function release(obtained: ObtainedLock, exitCode: number | null): Promise<void> {
   obtainedLocks.delete(obtained);
@@ -178,14 +170,14 @@ function stoppedError(name: string): LockError {
   );
 }
 
-/** Whether the work, or the wait for its lock, ended only because the program stopped it. */
+/** Whether `error` only says that `stop` ended the work, or the wait for its lock. */
 export function isCausedByStop(error: unknown, stop: AbortSignal): boolean {
   return stop.aborted && (error === stop.reason || isInterruption(error, 'closed'));
 }
 
 /**
- * Whether `error` only says that the lock's signal aborted with `code`. That is the case if the
- * callback returned normally or threw an abort error, rather than an error of its own.
+ * Whether `error` only says that the lock's signal aborted with `code`. It is false if the callback
+ * also threw an error of its own, other than an abort error.
  */
 export function isInterruption(error: unknown, code: LockErrorCode): boolean {
   if (!(error instanceof LockError) || error.code !== code) return false;

@@ -1,9 +1,8 @@
 // Warns a program that seems to be waiting for itself.
 //
-// Locks aren't reentrant, so a callback that awaits a request for its own lock hangs forever, and
-// keeps that lock from all other hosts. We can't refuse a request for a lock that we hold, because
-// nothing tells us who awaits it. It may come from an unrelated handler, or the callback may have
-// made it without waiting for the result.
+// Locks aren't reentrant. A callback that awaits a request for its own lock hangs forever, and
+// keeps the lock from all other hosts. We can only warn, because we can't tell who awaits a
+// request. It may come from an unrelated handler, which is fine.
 
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
 

@@ -1,5 +1,5 @@
-// Tells a program why it is waiting for its agent, by calling `onTrouble` once per outage. An
-// *outage* is a period in which the agent is unreachable or can't grant locks.
+// Tells a program why it is waiting for its agent, by calling `onTrouble` at most once per outage.
+// An *outage* is a period in which the agent is unreachable or can't grant locks.
 
 import type { ApiError, ApiUnreachable } from '../../client/http-client.ts';
 import type { ObtainOptions } from './lock-source.ts';
@@ -21,8 +21,8 @@ export class TroubleReporter {
   }
 
   /**
-   * Records a failed attempt. Unless this outage has already been reported, calls `onTrouble` right
-   * away if `isUrgent`, and otherwise once the outage has lasted for `WARN_AFTER_MS`.
+   * Records a failed attempt. Calls `onTrouble` once the outage has lasted for `WARN_AFTER_MS`, or
+   * right away if `isUrgent`. An outage is reported only once.
    */
   report(error: ApiUnreachable | ApiError, isUrgent: boolean): void {
     const nowMs = performance.now();
