@@ -16,20 +16,20 @@ export interface MembershipOptions {
   readonly above: UpperLayer;
 }
 
-/** What the member list asks of the layer above it, the quorum. Any answer may change over time. */
+/** What gossip needs to know from the quorum layer above it. Any answer may change over time. */
 export interface UpperLayer {
   /** The cluster's timings, or our own until we have joined one. */
   timings(): Timings;
   /** Where to look for other members. */
   seeds(): readonly Address[];
   /**
-   * Whether we were told to join other hosts. If so, an empty list means that we haven't found
-   * them, and not that we are a fleet of one.
+   * Whether we were told to join other hosts. If so, an empty list means that we haven't found them
+   * yet, not that we are alone.
    */
   expectsPeers(): boolean;
-  /** Whether a majority of the voters is on our side, going by our lease or their gossip. */
+  /** Whether we reach a majority of the voters, judging by our lease or by their gossip. */
   reachesVoters(): boolean;
-  /** The round trip to the busiest hosts (the voters), which random gossip seldom measures. */
+  /** The round-trip time to the voters, the busiest hosts. Random gossip seldom measures it. */
   busiestRoundTripMs(): number;
   /** Whether to keep a member listed although it is no longer live. */
   isPinned(member: Member, now: MonotonicMs): boolean;

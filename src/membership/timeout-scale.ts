@@ -1,9 +1,11 @@
 // Scales the failure detector's timeouts to the timing profile.
 //
-// Suppose a backup pauses host A for two seconds every night, so its operator chooses `wan`. If
-// only the lease grew, A would keep its work, but balancers would still drop it. So our timeouts
-// are written for `lan`, and a slower profile stretches them all alike. A faster profile doesn't
-// shorten them, because the ordinary stalls of a busy host would then make it suspect.
+// The timeouts are written for `lan`, and a slower profile stretches them all alike. Suppose a
+// backup pauses host A for two seconds every night, so its operator chooses `wan`. If only the
+// lease grew, A would still become suspect, and load balancers would drop it.
+//
+// A faster profile doesn't shorten the timeouts, or a busy host's ordinary stalls would make it
+// suspect.
 
 import { PROFILES, type Timings } from '../base/pure/timings.ts';
 

@@ -1,12 +1,13 @@
 // Tells the program what went wrong with a scheduled job, through its `onError` or a warning.
 //
-// There may be no program running when a run is missed, so problems are reported after the fact.
-// Whichever host runs the job next reports the ticks (scheduled times) that nobody ran. With
-// `catchUpMs`, a tick is also reported once it is too late to start it. If a run dies with its
-// program or host, the other programs with this schedule notice, or else the next one to start
-// does.
+// When a tick (a scheduled time) is missed, there may be no program running to notice. So we report
+// problems after the fact:
 //
-// Several programs may notice the same problem, so they claim the report first
+// - Missed ticks are reported by the program that runs the job next. With `catchUpMs`, any program
+//   may report them as soon as it is too late to start them.
+// - A run that dies with its program or host is reported by another program with this schedule.
+//
+// If several programs may notice a problem, each claims the report first
 // (`LockSource.claimReport`), and only the winner delivers it.
 
 import { inspect } from 'node:util';
@@ -18,8 +19,8 @@ import { isCausedByStop } from '../locks/run-under-lock.ts';
 import { sleepUntil, type Timetable } from './timetable.ts';
 
 /**
- * How far behind ours another host's clock may be. That host could still start a run that looks too
- * late to us, so we wait this long before we report the run as missed.
+ * How far another host's clock may lag behind ours. Such a host could still start a run that looks
+ * too late to us, so we wait this long before we report the run as missed.
  */
 const CLOCK_SKEW_MS = 1000;
 
@@ -45,28 +46,26 @@ export class JobReporter {
   }
 
   /**
-   * Reports that the agent is unavailable. The requests for all ticks must pass this same function,
-   * because the lock source uses its identity to report each outage only once.
+   * Reports that the agent is unavailable. Pass this same function with every request: the lock
+   * source remembers per function whether it has already reported an outage.
    */
   readonly onTrouble: ObtainOptions['onTrouble'] = (error) => {
     if (this.#deps.onError === undefined) warnOfWait(this.#deps.name, error);
     else void this.#deliver(error, new Date());
   };
 
-  /** Reports an error, unless it only says that the program has stopped the schedule. */
+  /** Reports an error, unless stopping the schedule caused it. */
   reportError(thrown: unknown, tick: Date): void {
     if (!isCausedByStop(thrown, this.#deps.stop)) void this.#deliver(asError(thrown), tick);
   }
 
-  /**
-   * Waits for the run that was due at `due` to end, and reports it if its program or host failed.
-   */
+  /** Waits for the job's latest run to end, and reports it if its program or host failed. */
   checkForInterruption(due: Date): void {
     const { name, source, stop } = this.#deps;
     this.#inBackground(due, async () => {
       if (!(await source.wasInterrupted(name, stop))) return;
-      // Claim the report under the tick at which the job really ran. After an edit of the schedule,
-      // that may be earlier than `due`, and a claim under `due` would report the same run twice.
+      // After an edit of the schedule, the job may have run at an earlier tick than `due`. We claim
+      // the report under that real tick, or the same run could be reported twice.
       const last = await source.lastRun(name, stop, this.onTrouble);
       const tick = new Date(Math.min(due.getTime(), last?.atMs ?? due.getTime()));
       const reportedMs = await source.claimReport(name, 'failed', tick, stop);
@@ -76,16 +75,13 @@ export class JobReporter {
     });
   }
 
-  /** Reports any ticks that were skipped between `last` and `tick`, which has just started here. */
+  /** Reports any ticks that were skipped between `lastRun` and `tick`, whose run starts here. */
   checkForGap(last: LastScheduledRun, tick: Date): void {
     const previousMs = this.#deps.timetable.previous(tick.getTime());
     this.#inBackground(tick, () => this.#reportMissed(last, previousMs));
   }
 
-  /**
-   * Reports the ticks since the last run that can no longer start, because they are more than
-   * `catchUpMs` late.
-   */
+  /** Reports the ticks since the last run that are more than `catchUpMs` late. */
   checkForExpired(lastKnownRunMs: number, tick: Date): void {
     const { name, timetable, source, stop } = this.#deps;
     this.#inBackground(tick, async () => {
@@ -104,7 +100,7 @@ export class JobReporter {
     });
   }
 
-  /** Reports the ticks after `last` as missed, up to and including `untilMs`. */
+  /** Reports the ticks after `lastRun` as missed, up to and including `lastMissedMs`. */
   async #reportMissed(last: LastScheduledRun, untilMs: number): Promise<void> {
     const { name, timetable, source, stop } = this.#deps;
     const firstDueMs = timetable.firstDueAfter(last);
@@ -153,7 +149,7 @@ function missedError(name: string, firstMs: number, lastMs: number): LockError {
   return new LockError('missed', `the job ${name} did not run ${when}`, hint);
 }
 
-/** Returns the error for a run that was interrupted. `why` is the end of its message. */
+/** Returns the error for an interrupted run. */
 export function interruptedError(name: string, tick: Date, why: string): LockError {
   const message = `the job ${name} of ${tick.toISOString()} was interrupted, ${why}`;
   return new LockError(
@@ -178,9 +174,8 @@ function warnOfJob(name: string, tick: Date, error: Error): void {
 }
 
 /**
- * Returns `thrown` if it is an error, and otherwise wraps it in one. We need both checks: a
- * DOMException isn't a native error, and `instanceof` can fail under Jest, which has an `Error`
- * class of its own.
+ * Wraps `thrown` in an error, unless it already is one. We need both checks: `isNativeError` misses
+ * a DOMException, and `instanceof` can fail under Jest, which has its own `Error` class.
  */
 function asError(thrown: unknown): Error {
   if (thrown instanceof Error || isNativeError(thrown)) return thrown;

@@ -1,9 +1,9 @@
 // Implements `cluster.schedule`, which runs a job each time that it is due. timetable.ts computes
-// those times, and job-reporter.ts reports the runs that failed or were missed.
+// those times, called *ticks*, and job-reporter.ts reports the runs that failed or were missed.
 //
-// There is no central scheduler. Every host computes the same times, called *ticks*, on its own. At
-// each tick, it requests the job's lock with that time as the `tick` option. The cluster grants the
-// lock only once per tick, so one host runs the job and the rest are told that it's done.
+// There is no central scheduler. Every host computes the same ticks on its own, and requests the
+// job's lock at each tick. The cluster grants the lock only once per tick, so one host runs the job
+// and the rest are told that it's done.
 
 import { setMaxListeners } from 'node:events';
 import { LOCK_NAME } from '../../api-types.ts';
@@ -33,9 +33,8 @@ import { interruptedError, JobReporter } from './job-reporter.ts';
 import { type DueRun, sleepUntil, Timetable } from './timetable.ts';
 
 /**
- * How often we check whether the job's *deadline*, by which its next run has to start, needs
- * postponing (see `#postponeDeadline`). The agents call a job overdue five minutes after its
- * deadline, so we check twice in that time.
+ * How often we call `#postponeDeadline`. A job's *deadline* is the time by which its next run
+ * should start. The agents call the job overdue five minutes later, so we check twice in that time.
  */
 const DEADLINE_POLL_MS = 120_000;
 
@@ -74,9 +73,8 @@ export class Scheduler {
     const stop = anySignal(this.#deps.closing.stopJobs, stopping.signal).signal;
     setMaxListeners(0, stop);
     const job = new Job({ name, timetable, terms, callback, onError, stop }, this.#deps);
-    // `close` waits for the schedule to end, with the longest `graceMs` of all tracked work as its
-    // timeout. We leave out `graceMs` here, so that an idle job doesn't extend that timeout. A run
-    // registers its own grace period when it starts.
+    // Make `close` wait for the schedule to end. We pass no `graceMs`, because it would extend the
+    // timeout of `close` even while the job is idle. Each run passes `graceMs` when it starts.
     const untrack = this.#deps.closing.track({ name });
     void job.runWhenDue().finally(untrack);
 
@@ -103,8 +101,8 @@ export class Scheduler {
         'use up to 56 characters',
       );
     }
-    // The cluster would take a second schedule with this name for an edit of the first, and could
-    // skip its runs as repeats.
+    // The cluster would mistake a second schedule with this name for an edit of the first, and
+    // could skip its runs as repeats.
     if (this.#names.has(name)) {
       throw new LockError(
         'invalid-name',
@@ -122,14 +120,14 @@ interface JobDefinition {
   readonly terms: Omit<ScheduleOptions, 'timeZone' | 'catchUpMs' | 'onError'>;
   readonly callback: (run: ScheduledRun) => unknown;
   readonly onError: ScheduleOptions['onError'];
-  /** Aborts when the schedule is stopped, or the program closes. */
+  /** Aborts when the schedule is stopped, or `cluster.close()` is called. */
   readonly stop: AbortSignal;
 }
 
 type TickOutcome =
   | { readonly kind: 'ran' }
   | { readonly kind: 'ran-elsewhere' }
-  /** The time to start the run had passed before we got the lock. */
+  /** We didn't get the lock in time to start the run. */
   | { readonly kind: 'too-late' }
   /** The run started here and failed. No other host will repeat it. */
   | { readonly kind: 'failed'; readonly error: unknown }
@@ -141,6 +139,7 @@ class Job {
   readonly #definition: JobDefinition;
   readonly #deps: SchedulerDependencies;
   readonly #reporter: JobReporter;
+  /** How long a run may continue in a planned stop before its signal aborts. */
   readonly #finishMs: number;
 
   constructor(job: JobDefinition, deps: SchedulerDependencies) {
@@ -182,9 +181,7 @@ class Job {
     }
   }
 
-  /**
-   * Tries to run each tick after the job's last run as it comes due, and reports what goes wrong.
-   */
+  /** Tries to run each tick after `last` as it comes due, and reports what goes wrong. */
   async #runTicksAfter(last: LastScheduledRun | null): Promise<void> {
     const { timetable, stop } = this.#definition;
     const reporter = this.#reporter;
@@ -193,8 +190,8 @@ class Job {
     let lastKnownRunMs = last?.atMs ?? Date.now();
     reporter.checkForExpired(lastKnownRunMs, new Date());
 
-    // Start just before the first tick that is due, but no later than now. If the last run is in
-    // the future, a clock was wrong, and we shouldn't wait until then.
+    // Start just before the first tick that is due, but no later than now. A wrong clock may have
+    // put the last run in the future, and we shouldn't wait until then.
     for await (const due of timetable.runs(Math.min(firstDueMs - 1, Date.now()), stop)) {
       const tick = new Date(due.atMs);
       const outcome = await this.#runOneTick(due);
@@ -249,9 +246,7 @@ class Job {
     return this.#deps.requester.obtain(name, options, cancelWait);
   }
 
-  /**
-   * Runs the job's callback under a lock that we have obtained. `onStart` is called just before it.
-   */
+  /** Calls `onStart` and then the job's callback, under a lock that we have obtained. */
   #runUnderLock(obtained: ObtainedLock, tick: Date, onStart: () => void): Promise<unknown> {
     const { name, terms, callback, stop } = this.#definition;
     const start = (lock: Lock): Promise<unknown> => {
@@ -267,9 +262,9 @@ class Job {
   }
 
   /**
-   * Returns the error to report for a run that started and then failed. If the run ended only
-   * because it was stopped or lost its lock, that is a `missed` error. Nobody will repeat the run,
-   * so even an orderly interruption has to be reported.
+   * Returns the error to report for a run that started and then failed. A run that was merely
+   * stopped, or lost its lock, gets a `missed` error. We report even that, because nobody will
+   * repeat the run.
    */
   #explainFailure(error: unknown, tick: Date): unknown {
     const { name, stop } = this.#definition;
@@ -281,11 +276,11 @@ class Job {
   }
 
   /**
-   * Postpones the job's deadline if the schedule has been edited, and the next run is now later
-   * than the last run expected. Otherwise the agents would call the job overdue at the old time.
+   * Postpones the job's deadline if an edit of the schedule has moved the next run to a later time.
+   * Otherwise the agents would call the job overdue at the old time.
    *
-   * We call this periodically, because during a rolling deploy, a program with the old schedule may
-   * run the job and set an early deadline again.
+   * We call this periodically. During a rolling deploy, a program with the old schedule may still
+   * run the job, which sets an early deadline again.
    */
   #postponeDeadline(): void {
     const { name, timetable } = this.#definition;

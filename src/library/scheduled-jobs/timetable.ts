@@ -9,7 +9,7 @@ import type { LastScheduledRun } from '../locks/lock-source.ts';
 /** An interval must be a multiple of this, because agents record ticks in whole seconds. */
 const INTERVAL_STEP_MS = 1000;
 const CATCH_UP_MS_MIN = 1000;
-/** The wall clock can jump, so we reread it this often while the next run is far off. */
+/** How often we reread the wall clock while we sleep, in case it has jumped. */
 const CLOCK_POLL_MS = 10_000;
 /** The longest delay that `setTimeout` accepts. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -60,7 +60,7 @@ export class Timetable {
   }
 
   /**
-   * Yields each run after `lastMs` as it comes due, skipping those that are already too late.
+   * Yields each run after `afterMs` as it comes due, skipping those that are already too late.
    * Throws when `stop` aborts.
    */
   async *runs(lastMs: number, stop: AbortSignal): AsyncGenerator<DueRun, void, undefined> {
@@ -71,14 +71,15 @@ export class Timetable {
       await sleepUntil(due.atMs, stop, fromMs);
       const nowMs = Date.now();
       if (nowMs >= due.atMs) yield due;
-      // If the clock was set back, go back with it. The agents won't grant the same tick twice.
+      // If the clock was set back, continue from the new time. That can't repeat a run, because the
+      // agents grant each tick only once.
       fromMs = Math.min(due.atMs, nowMs);
     }
   }
 
   /**
-   * Returns the latest tick that is at least `catchUpMs` old, and so too late to start. Without
-   * that option, it returns minus infinity, because the next run reports whatever was missed.
+   * Returns the latest tick that is at least `catchUpMs` old, and so too late to start. Returns
+   * minus infinity if `catchUpMs` isn't set.
    */
   latestExpiredMs(nowMs: number): number {
     if (this.catchUpMs === undefined) return Number.NEGATIVE_INFINITY;
@@ -86,11 +87,11 @@ export class Timetable {
   }
 
   /**
-   * Returns the time by which the run after `atMs` has to start, or 0 if there is no such run. Five
-   * minutes after that deadline, the agents call the job overdue.
+   * Returns the deadline for the run after `atMs`, or 0 if there is no such run. If that run hasn't
+   * started five minutes after its deadline, the agents call the job overdue.
    *
-   * Without `catchUpMs`, the deadline is the next tick itself. That run may still start until the
-   * tick after it, but nobody wants to hear of a missed monthly job a month late.
+   * Without `catchUpMs`, the deadline is the run's own tick, although the run may still start
+   * later. Nobody wants to hear of a missed monthly job a month late.
    */
   nextDeadlineMs(atMs: number): number {
     const nextMs = this.next(atMs);
@@ -101,17 +102,16 @@ export class Timetable {
    * Returns the first tick at which the job should run after `last`. That is simply the next tick,
    * unless the schedule has been edited.
    *
-   * Suppose a daily job ran at 03:00, and a deploy at noon adds a run at 09:00. Today's 09:00 was
-   * never due, so we must neither report it as missed nor catch up on it. So we start at the tick
-   * that is nearest to `last.nextMs`, the next run under the old schedule: tomorrow at 03:00.
+   * After an edit, we skip ahead to the tick nearest to `last.nextMs`, the next run under the old
+   * schedule. Suppose a daily job ran at 03:00, and a deploy at noon adds a run at 09:00. Today's
+   * 09:00 was never due, so we neither report it nor catch up on it. We resume tomorrow at 03:00.
    */
   firstDueAfter(last: LastScheduledRun): number {
     const firstMs = this.next(last.atMs);
     const isEdited = last.nextMs !== 0 && last.nextMs !== firstMs;
     if (!isEdited || !Number.isFinite(firstMs)) return firstMs;
 
-    // If the edit has only moved the run, say from 03:00 to 04:00, then today's run is already
-    // done.
+    // If the edit only moved the run, say from 03:00 to 04:00, today's run is already done.
     const isDone = isSameRun(
       { at: last.atMs, next: last.nextMs },
       { at: firstMs, previous: this.previous(firstMs) },
@@ -119,9 +119,7 @@ export class Timetable {
     return Math.max(isDone ? this.next(firstMs) : firstMs, this.#nearestTick(last.nextMs));
   }
 
-  /**
-   * Returns the first run after `lastMs` that may still start, or null if the schedule has ended.
-   */
+  /** Returns the first run after `afterMs` that may still start, or null if there is none. */
   #nextDueRun(lastMs: number, nowMs: number): DueRun | null {
     const oldestAllowedMs =
       this.catchUpMs === undefined ? this.#atOrBefore(nowMs) : nowMs - this.catchUpMs + 1;
@@ -169,8 +167,8 @@ export function sleepUntil(
       stop.removeEventListener('abort', check);
       settle();
     };
-    // This poll notices when the wall clock jumps. It uses a real timer, or a test that skips ahead
-    // with fake timers would have to run thousands of polls.
+    // This poll notices when the wall clock jumps. It uses a real timer: with a fake one, a test
+    // that skips ahead would run thousands of polls.
     const clockPoll = setInterval(check, CLOCK_POLL_MS).unref();
     stop.addEventListener('abort', check);
     check();

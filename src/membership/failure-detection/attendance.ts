@@ -1,9 +1,10 @@
-// Tracks who is still absent from one running roll call, and picks the members to call in each
-// turn. Read roll-call.ts first, which explains rolls and turns, and sends the calls.
+// Tracks who is still absent from one roll call, and picks the members to call in each *turn* (one
+// probe timeout). Read roll-call.ts first, which sends the calls.
 //
 // A member is *absent* until we learn that it has answered us or another agent, and *present* from
-// then on. In each turn we call a few absent members to see whether they answer, and a few present
-// ones to ask whom they have found. A turn is *quiet* if no absent member turns up in it.
+// then on. In each turn we call a few absent members to see whether they answer. We also ask a few
+// present ones for their *roll*, the members that they have found. A turn is *quiet* if no absent
+// member turns up in it.
 
 import type { Incarnation } from '../../base/pure/hash.ts';
 import { IndexRotation } from '../../base/pure/index-rotation.ts';
@@ -16,8 +17,8 @@ import { IdTable } from './id-table.ts';
 
 /**
  * How many calls an absent member should get per turn, from all agents together. If every agent
- * called, a slow host would be swamped. The agents pick at random, so a member still gets no call
- * in one turn out of twenty.
+ * called it, a slow host would be swamped. Agents pick at random, so a member is still skipped in
+ * one turn out of twenty.
  */
 export const TRIES_PER_ABSENT = 3;
 /** Per turn, we call at most this many absent members, and at most this many present ones. */
@@ -26,10 +27,10 @@ const CALL_LIMIT_BY_SIZE = { base: 2, perMember: 1 / 75 };
 /** We try to ask our peers about every absent member within this many turns. */
 const TURNS_PER_SWEEP = 2;
 /**
- * How many quiet turns in a row end the search:
+ * How many quiet turns in a row end the roll call:
  * - `withRoll` counts only the turns in which a peer sent us its roll.
- * - `total` counts every turn. It's higher, since the network may merely be lossy or busy.
- * - `allPresent` applies if nobody is absent. Slow hosts drain their queues before probes resume.
+ * - `total` counts every turn. It's higher, since missing rolls may just mean a lossy network.
+ * - `allPresent` applies if nobody is absent. It lets slow hosts catch up before probes resume.
  */
 const QUIET_TURNS = { withRoll: 6, total: 17, allPresent: 3 };
 
@@ -42,22 +43,22 @@ export interface PlannedCall {
 export class Attendance {
   readonly #random: Random;
   /**
-   * The members that hadn't departed when we began. Ordinary probes cover any that join later. The
-   * fields below refer to a member by its index in this table.
+   * The members at the start of the roll call, except departed ones. Ordinary probes cover any that
+   * join later. The fields below refer to a member by its index in this table.
    */
   readonly #members: IdTable;
   readonly #incarnations: { readonly hi: Uint32Array; readonly lo: Uint32Array };
   /** The members that we have found. Only the first `#presentCount` entries are in use. */
   readonly #present: Uint16Array;
   readonly #absent: IndexRotation;
-  // Three subsets of `#absent`, in the order in which we call them: members that have sent us a
-  // packet, that were live when we began, and that were already suspect.
+  // Three subsets of `#absent`, in the order in which we call them: those that have sent us a
+  // packet, those that were live at the start, and those that were already suspect.
   readonly #absentHeardFrom = new Rotation<number>();
   readonly #absentLive: IndexRotation;
   readonly #absentSuspects: IndexRotation;
   #peerWithLongerRoll: Incarnation | null = null;
   #turns = 0;
-  /** How many turns have begun since we last found an absent member. */
+  /** The quiet turns since we last found an absent member (see `QUIET_TURNS`). */
   #quietTurns = { withRoll: 0, total: 0 };
   #lastTurnWithRoll = 0;
 
@@ -101,9 +102,9 @@ export class Attendance {
   }
 
   /**
-   * Whether we should give up on the absent members. We do after enough quiet turns, or if after a
-   * long search too few members are present to call all the absent. Without the second test, a tiny
-   * minority would keep finding one more of its own hosts, and be slow to learn that it is cut off.
+   * Whether to give up on the absent members. We do after enough quiet turns. We also do after a
+   * long search, if the present members are too few to call all the absent ones. Otherwise a tiny
+   * minority would keep finding one more of its hosts, and be slow to learn that it is cut off.
    */
   get isExhausted(): boolean {
     const possibleCalls = (1 + this.#presentCount) * CALLS_MAX * QUIET_TURNS.withRoll;
@@ -122,8 +123,8 @@ export class Attendance {
   }
 
   /**
-   * Returns up to `count` absent members that were live when we began, so that they can be
-   * suspected in batches. Each is returned only once, but stays in `absent`.
+   * Returns up to `count` absent members that were live at the start, so that they can be suspected
+   * in batches. Each is returned only once, but stays in `absent`.
    */
   takeNewlyAbsent(count: number): Incarnation[] {
     const indexes = this.#absentLive.next(count);
@@ -154,8 +155,8 @@ export class Attendance {
   }
 
   /**
-   * Moves an absent `sender` to the front of our calls, because three live hosts among a thousand
-   * dead ones would hardly find each other by chance.
+   * Gives an absent `sender` priority in our calls. With random calls alone, three live hosts among
+   * a thousand dead ones would hardly find each other.
    */
   observePacket(sender: Member): void {
     const index = this.#members.indexOf(shortIdOf(sender));
@@ -193,11 +194,11 @@ export class Attendance {
     );
     const indexes = new Set(this.#absentHeardFrom.next(limit / 2));
     for (const index of indexes) this.#absentHeardFrom.delete(index);
-    // After enough quiet turns we are only waiting for answers from distant hosts, so we call an
-    // absent member only if we have heard from it.
+    // After enough quiet turns, we are only waiting for late answers from distant hosts. So we call
+    // only those that we have heard from.
     if (this.#isQuiet) return [...indexes];
     for (const candidates of [this.#absentLive, this.#absentSuspects]) {
-      // We split the calls evenly with the present members, and round our share at random.
+      // We and the present members each make an equal share of the calls, rounded at random.
       const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#presentCount);
       const count = Math.min(Math.floor(share + this.#random.unit()), limit - indexes.size);
       for (const index of candidates.next(count)) indexes.add(index);
@@ -218,16 +219,16 @@ export class Attendance {
 }
 
 /**
- * Returns a limit on our calls to absent members that starts at two and grows with each quiet turn.
- * In the first turns nearly everybody is absent, so almost any call finds somebody.
+ * Returns a limit on our calls to absent members, which starts at two and grows with each quiet
+ * turn. Few calls suffice at first: nearly everybody is absent, so almost any call finds somebody.
  */
 function callLimitByTurn(turns: number, quietTurns: number): number {
   return Math.ceil(turns / 2) * quietTurns + 1;
 }
 
 /**
- * Returns a second limit, which keeps the calls few in a small cluster. Under overload, late
- * answers make turns look quiet, and the first limit alone would add to the load.
+ * Returns a limit that keeps our calls few in a small cluster. Under overload, late answers make
+ * turns look quiet. `callLimitByTurn` alone would then allow more calls, and add to the load.
  */
 function callLimitBySize(memberCount: number): number {
   return CALL_LIMIT_BY_SIZE.base + Math.floor(CALL_LIMIT_BY_SIZE.perMember * memberCount);

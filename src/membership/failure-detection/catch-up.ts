@@ -14,8 +14,8 @@ import type { MemberList } from '../list/member-list.ts';
  */
 const AGREEMENT_ROUNDS = 1.5;
 /**
- * This long after the first answer, we treat our list as complete anyway. It might never catch up,
- * for example if we reject a member because its tags are invalid.
+ * This long after the first answer, we treat our list as complete anyway. Some lists never catch
+ * up, for example if we reject a member with invalid tags.
  */
 const CATCH_UP_TIMEOUT_MS = 60_000;
 
@@ -25,7 +25,7 @@ export class CatchUp {
   #highestLiveCount = 0;
   /** Since when no peer has known more members than we do. NEVER while we are behind. */
   #agreedSince: number = NEVER;
-  /** Whether our list has ever reached `#highestLiveCount`. */
+  /** Whether our list has ever been as long as `#highestLiveCount`. */
   #hasCaughtUp = false;
   #isListComplete = false;
 
@@ -38,7 +38,7 @@ export class CatchUp {
     return this.#isListComplete;
   }
 
-  /** Whether peers have answered us, and all along have known more members than we do. */
+  /** Whether peers have answered us, but our list has yet to catch up with theirs. */
   get isBehind(): boolean {
     return this.#firstAnswerAt !== NEVER && !this.#hasCaughtUp && !this.#isListComplete;
   }
@@ -46,9 +46,9 @@ export class CatchUp {
   /**
    * Compares our list with that of a peer that knows `liveCount` live members.
    *
-   * If the peer knows fewer than we do, it may still be catching up itself, so we compare with the
-   * highest count that any peer has reported. Otherwise we use the peer's own count, because the
-   * highest one may include members that have died since.
+   * We normally expect `liveCount` members, since an earlier, higher count may include some that
+   * have died. But a peer that knows fewer than we do may still be catching up itself. Then we
+   * expect the highest count that any peer has reported.
    */
   observeAnswer(liveCount: number, now: MonotonicMs): void {
     const list = this.#list;
@@ -61,7 +61,7 @@ export class CatchUp {
     this.#isListComplete ||= now - this.#agreedSince >= AGREEMENT_ROUNDS * roundMs(list.timings);
   }
 
-  /** Ends the wait after `CATCH_UP_TIMEOUT_MS`. Call this once per round. */
+  /** Treats the list as complete after `CATCH_UP_TIMEOUT_MS`. Call this once per round. */
   checkTimeout(now: MonotonicMs): void {
     this.#isListComplete ||= now - this.#firstAnswerAt > CATCH_UP_TIMEOUT_MS;
   }
