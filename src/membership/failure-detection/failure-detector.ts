@@ -1,23 +1,23 @@
-// Decides which members are suspect. list/member.ts defines live, doubted and departed, and
-// membership.ts explains gossip rounds, pushes and digests.
+// Decides which members are suspect. list/member.ts defines the terms *live*, *doubt* and
+// *departed*, and membership.ts explains gossip rounds, pushes and digests.
 //
-// Suppose the link between hosts A and B is broken while everything else works. If A trusted its
-// own timeouts, it would suspect a healthy host. If it could also accuse B, as in SWIM, the whole
-// cluster would flap until B refuted the rumor. So agents share doubts, but not verdicts:
+// Suppose only the link between hosts A and B is broken. If A trusted its own timeouts, it would
+// suspect a healthy host. If it could also accuse B, as in SWIM, the whole cluster would flap until
+// B refuted the rumor. So agents share doubts, but not verdicts:
 //
 // 1. A probes B when a gossip push goes unanswered, or when B's heartbeat counter is unusually old.
 //    A *probe* is one packet. If it times out, that is a *miss*, and A sends the next.
 // 2. After two misses, A tells a few peers that it doubts B. They probe B too, and if they miss
-//    twice, they pass the doubt on. Soon everyone is probing, unless B answers any one of them.
-//    That agent then *vouches* for B, which ends the doubt for all (vouches.ts).
+//    twice, they pass the doubt on. If B answers any of them, that agent *vouches* for B, which
+//    ends the doubt for all (vouches.ts). Otherwise, everyone is soon probing.
 // 3. Each agent suspects B once its own measure of B's silence, phi (phi.ts), has reached 8. That
 //    takes at least five misses, usually six, and more on a lossy network.
 // 4. Hosts rarely fail alone, so after each suspicion we send *follow-up* probes to a few other
-//    members. If those fail too, the probes multiply and back up, and a roll call replaces them.
-//    Whoever is absent from it becomes suspect, whatever its phi (roll-call.ts).
+//    members. If those fail too, the probes multiply and back up. A roll call then replaces them
+//    (roll-call.ts). Whoever is absent from it becomes suspect, whatever its phi.
 //
-// B has nothing to refute. It is live again when it answers us, when a peer vouches for it or
-// reports a heartbeat from after our suspicion, or when it turns up in a roll call.
+// B has nothing to refute. It is live again once it answers us or turns up in a roll call. A peer's
+// vouch counts too, and so does a peer's report of a heartbeat from after our suspicion.
 
 import { asMonotonic, COUNTER_TICK_MS, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Random } from '../../base/pure/random.ts';
@@ -64,7 +64,7 @@ interface Report {
   readonly entry: DigestEntry;
   /** Whether the reported counter was higher than ours. */
   readonly isNewer: boolean;
-  /** Whether the member has answered somebody, rather than just sent a heartbeat. */
+  /** Whether the peer says that the member has answered somebody. */
   readonly isVouch: boolean;
 }
 
@@ -82,7 +82,7 @@ export class FailureDetector {
   /** The members that `probeNamesakes` has queued, until they answer or miss a probe. */
   readonly #possiblyRestarted = new Set<Member>();
   #followUpCount = 0;
-  /** When we started, or last woke from a pause. We don't count silence before that. */
+  /** When we started, or last woke from a pause. Earlier silence doesn't count. */
   #listeningSince: MonotonicMs;
 
   constructor(
@@ -96,7 +96,7 @@ export class FailureDetector {
     this.#digests = digests;
     this.#random = random;
     this.#onSuspicionEnd = onSuspicionEnd;
-    // `queued` needs a large set, because half of the list may be in it when a partition heals.
+    // Half of the list may be queued when a partition heals, so `queued` needs a large set.
     this.#byState = { queued: list.newSet(), probing: new Set(), deferred: new Set() };
     this.#listeningSince = now;
     this.rollCall = new RollCall(self, list, random, {
@@ -136,28 +136,28 @@ export class FailureDetector {
     const { suspicion, misses } = member.probe;
     const ofMisses = this.#phi.ofMisses(suspicion?.evidence.missedProbes ?? misses);
     const phi = this.#phi.ofAge(this.#silenceMs(member, now)) + ofMisses;
-    // A suspect's phi stays at the threshold or above. The estimates keep moving, but only a sign
-    // of life ends a suspicion.
+    // A suspect's phi stays at the threshold or above, even if the estimates change. Only a sign of
+    // life ends a suspicion.
     return suspicion === null ? phi : Math.max(phi, PHI_SUSPECT);
   }
 
   /**
    * Records how late our timer is, and restarts the measurement of silence if we were paused.
    *
-   * An agent that was starved of CPU must not blame the others for the time in which it wasn't
-   * listening. Missed probes still count, or an agent that keeps stalling would never notice a
-   * crash. We read the socket between two misses, so a live member's answer gets through.
+   * We must not blame the others for the time in which we weren't listening. Missed probes still
+   * count, or an agent that keeps stalling would never notice a crash. That is safe because we read
+   * the socket between two misses, so a live member's answer gets through.
    */
   recordLateness(lateMs: number, now: MonotonicMs): void {
     if (lateMs >= 0) this.#probeTimeouts.recordLateness(lateMs);
     if (lateMs >= PAUSE_THRESHOLD_MS) this.#listeningSince = now;
   }
 
-  /** Handles the probes that have timed out, and starts waiting ones. */
+  /** Advances the roll call, handles probe timeouts, and starts waiting probes. */
   tick(step: GossipStep): void {
     this.rollCall.tick(step);
-    // A roll call pauses the probes, and restarted hosts must be recognized before it ends. So we
-    // check for restarts now, without waiting for a miss.
+    // We normally check for a restart after a miss. A roll call pauses the probes, but restarts
+    // must be recognized before it ends, so we check now.
     if (this.rollCall.isRunning) {
       for (const member of this.#possiblyRestarted) this.#checkForRestart(member);
     }
@@ -178,7 +178,8 @@ export class FailureDetector {
   // From silence to suspicion.
 
   /**
-   * Probes a few members of this round's digest whose counters are old, and sometimes a suspect.
+   * Probes a few of this round's `members` whose counters are old, and sometimes a member that
+   * isn't live. It also samples the counters' ages for phi.
    */
   review(members: readonly Member[], step: GossipStep): void {
     const live = members.filter((member) => member.isLive && !isBeingProbed(member));
@@ -186,20 +187,20 @@ export class FailureDetector {
     for (const member of stale.slice(0, OLD_COUNTER_PROBES_PER_ROUND)) this.queueProbe(member);
     for (const member of live) this.#phi.sampleAge(this.#silenceMs(member, step.now));
 
-    // Suspects get no regular pushes, so we probe one as often as a random push would pick it.
-    // Otherwise the two sides of a partition would never meet again.
+    // Suspects get no regular pushes, so the sides of a partition might never meet again. We
+    // therefore probe one as often as a random push would pick it.
     const share = this.#list.notLive.size / Math.max(1, this.#list.size);
     if (share > 0 && this.#random.chance(share)) this.#probeNotLive(1, step);
   }
 
-  /** Starts the timeout for a packet that we have just sent. A push counts as the first probe. */
+  /** Starts a probe timeout for a push or probe just sent, unless one is running. */
   expectAnswer(member: Member, now: MonotonicMs): void {
     if (isBeingProbed(member)) return;
     this.#update(member, { state: 'probing', firstSentAt: now });
     this.#startTimeout(member, now);
   }
 
-  /** Queues a probe, which starts once there is room for it. */
+  /** Queues a probe, unless one is running or the member has departed. */
   queueProbe(member: Member): void {
     if (!isBeingProbed(member) && member.departed === null) {
       this.#update(member, { state: 'queued' });
@@ -207,8 +208,8 @@ export class FailureDetector {
   }
 
   /**
-   * Probes a member once the queue is empty. Such probes don't count toward `QUEUED_PROBES_MAX`, or
-   * an agent that meets many new members at once would start a roll call.
+   * Probes a member once the queue is empty. Such probes don't count toward `QUEUED_PROBES_MAX`, so
+   * meeting many new members doesn't start a roll call.
    */
   deferProbe(member: Member): void {
     if (member.probe.state === 'idle') this.#update(member, { state: 'deferred' });
@@ -216,8 +217,8 @@ export class FailureDetector {
 
   /**
    * Probes a new member's *namesakes*, the other processes with its name. Either the host has
-   * restarted at another address, or two hosts share a name. One miss by the older process tells us
-   * that it was a restart, long before any suspicion.
+   * restarted at another address, or two hosts share a name. If the older process misses one probe,
+   * we assume a restart, long before we would suspect it.
    *
    * We skip the new process, which is busy starting. If the whole fleet probed it at once, it might
    * answer so late that it would be suspected.
@@ -240,7 +241,7 @@ export class FailureDetector {
     this.#possiblyRestarted.delete(member);
   }
 
-  /** Whether a process with this member's name began after the last heartbeat that we know of. */
+  /** Whether another process with this name began after the member's last known heartbeat. */
   #isSilentSinceNamesakeBegan({ info, sentAtByAge }: Member): boolean {
     return this.#list.named(info.name).some(({ beganAt }) => beganAt > sentAtByAge);
   }
@@ -251,7 +252,7 @@ export class FailureDetector {
     this.#self.stats.count('probes');
   }
 
-  /** Counts a timed-out probe, and either suspects the member or probes it again. */
+  /** Counts a miss. If the member is still live, suspects it or probes it again. */
   #observeMiss(member: Member, step: GossipStep): void {
     this.#self.stats.count('missed_probes');
     const isListed = this.#list.get(member.incarnation) === member;
@@ -264,7 +265,7 @@ export class FailureDetector {
 
     if (misses >= MISSES_BEFORE_SUSPICION && this.phiOf(member, step.now) >= PHI_SUSPECT) {
       this.#suspect(member, 'missed-probes', step.now);
-      // Recent follow-ups serve this suspicion too, so we only start as many as are lacking.
+      // Follow-ups that haven't missed yet serve this suspicion too, so we only top them up.
       this.#followUp(FOLLOW_UP_PROBES - this.#followUpsWithoutMiss);
       this.#announceOrStartRollCall(member, step.now);
     } else {
@@ -276,8 +277,8 @@ export class FailureDetector {
 
   #doubt(member: Member, now: MonotonicMs): void {
     this.#update(member, { answersDirectly: false });
-    // A failed follow-up leads to ordinary probes, not to more follow-ups. Where many links are
-    // broken, follow-ups would otherwise keep multiplying, and the list would never settle.
+    // After a failed follow-up we probe more members, but not as follow-ups. Where many links are
+    // broken, follow-ups would keep multiplying, and the head count would never settle.
     if (member.probe.isFollowUp) {
       for (const peer of this.#list.randomPeers(FOLLOW_UP_PROBES, this.#random)) {
         this.queueProbe(peer);
@@ -298,16 +299,19 @@ export class FailureDetector {
     this.#update(member, { suspicion: { since: now, evidence } });
   }
 
-  /** Tells our peers what a probe has found, or starts a roll call if probes have backed up. */
+  /**
+   * Tells our peers of the member's state, unless a roll call is running. Starts one if probes have
+   * backed up.
+   */
   #announceOrStartRollCall(member: Member, now: MonotonicMs): void {
     if (this.#inState('queued').size > QUEUED_PROBES_MAX) this.rollCall.start(now);
     if (!this.rollCall.isRunning) this.#digests.announce(member);
   }
 
-  /** Probes `count` more members. head-count.ts calls our list unsettled until they are done. */
+  /** Probes `count` more members. Until they finish, head-count.ts won't enter `connected`. */
   #followUp(count: number): void {
-    // Queued and running probes become follow-ups too. In an even split, a single one of them may
-    // decide whether we are in the majority.
+    // Queued and running probes become follow-ups too. In an even split, a single one may decide
+    // whether we are in the majority.
     const peers = this.#list.randomPeers(count, this.#random);
     for (const member of [...this.#inState('probing'), ...this.#inState('queued'), ...peers]) {
       if (!member.isLive) continue;
@@ -324,22 +328,22 @@ export class FailureDetector {
 
   // What we hear from the member and its peers, and the way back to live.
 
-  /** Handles an answer to a push or call that we sent at `askedAt`, to within 10 ms. */
+  /** Handles an answer to a packet that we sent at `askedAt`. */
   observeAnswer(member: Member, askedAt: MonotonicMs, step: GossipStep): void {
     const { probe } = member;
-    // We sample only the first of several answers. A host that wakes from a stall answers all of
-    // our probes at once, and would fill its history with that one delay.
+    // We only time the first of several answers. A host that wakes from a stall answers all of our
+    // probes at once, and would fill its history with that one delay.
     if (this.isWaitingFor(member) || probe.answersDirectly !== true) {
-      // We prefer the exact time of our latest probe, if that is the one being answered. `askedAt`
-      // is only good to 10 ms, which is far longer than a round trip on a LAN.
+      // `askedAt` is only accurate to 10 ms, far longer than a round trip on a LAN. If this answers
+      // our latest probe, we use that probe's exact time.
       const sentAt = probe.sentAt < askedAt + COUNTER_TICK_MS ? probe.sentAt : askedAt;
       this.#probeTimeouts.recordRoundTrip(
         member,
         Math.max(0, step.now - Math.max(sentAt, askedAt)),
       );
     }
-    // An answer to our first probe cancels the misses, since it was late rather than lost. If phi
-    // took them for packet loss, we would be slow to suspect anybody after each busy spell.
+    // If this answers our first probe, it was late rather than lost, so we cancel the misses. If
+    // phi counted them as packet loss, we would be slow to suspect anybody after a busy spell.
     const misses = askedAt <= probe.firstSentAt ? 0 : probe.misses;
     this.#update(member, { answersDirectly: true, misses });
     this.#digests.vouches.observeAnswer(member, step.now);
@@ -348,8 +352,8 @@ export class FailureDetector {
 
   /** Handles a packet from the member that isn't an answer. */
   observePacket(member: Member): void {
-    // We probe a suspect that sends us something, but don't clear it. Otherwise a host that can
-    // send but not receive would flap, or never be suspected at all.
+    // We probe a suspect that sends us something, but don't clear it yet. It may be able to send
+    // but not receive, and would then flap or never be suspected.
     if (member.suspectSince !== null || member.isReplaced) this.queueProbe(member);
   }
 
@@ -364,8 +368,8 @@ export class FailureDetector {
   }
 
   /**
-   * Treats a peer's vouch as a sign of life, unless it has expired. It counts even if the member
-   * answered before our own probes began, because the doubt took time to reach us.
+   * Treats a recent vouch as a sign of life, and an old one as a mere heartbeat. The answer behind
+   * the vouch may predate our own probes, because the doubt took time to reach us.
    */
   #observeVouch(report: Report, step: GossipStep): void {
     const { reporter, member } = report;
@@ -375,16 +379,16 @@ export class FailureDetector {
     else this.#observePeerHeartbeat(report, step);
   }
 
-  /** If a peer doubts a live member, we probe it, and remember whom to tell if it answers. */
+  /** Probes a live member that a peer doubts, unless we can vouch for it right away. */
   #observePeerDoubt({ reporter, member }: Report, now: MonotonicMs): void {
     const { vouches } = this.#digests;
     if (!member.isLive || vouches.tryVouch(member, reporter.info.address, now)) return;
     const { doubters, sharesPeerDoubt } = member.probe;
     this.queueProbe(member);
     vouches.recordDoubt(member, [reporter.info.address], now);
-    // We adopt the doubt without waiting for misses of our own if we have had no heartbeat from the
-    // member since we started or woke up, or don't have its values (such as tags) yet. It may have
-    // died long ago, and if we gossiped it as undoubted, a new agent would list it as live.
+    // We adopt the doubt at once if we lack the member's values (such as tags), or have had no
+    // heartbeat from it since we started or woke up. It may have died long ago, and a new agent
+    // would list it as live if we gossiped it without a doubt.
     const isUnconfirmed =
       member.sentAtByCounter < this.#listeningSince || member.values.version === 0;
     this.#update(member, {
@@ -404,8 +408,8 @@ export class FailureDetector {
       }
       return;
     }
-    // To clear a suspect, the heartbeat has to be from after the suspicion, and after everybody's
-    // roll call has ended. Until then, a peer doesn't doubt the members that are absent.
+    // To clear a suspect, the heartbeat has to be from after the suspicion. It must also be from
+    // after our peers' roll calls have ended, since they don't doubt absent members until then.
     const since = Math.max(member.suspectSince, this.rollCall.endedAt + this.rollCall.skewMs);
     if (sentAt > since) this.#observeSignOfLife(member, step);
     else if (isNewer) this.queueProbe(member);
@@ -442,17 +446,16 @@ export class FailureDetector {
   /**
    * Whether this is a departed member that might not find us after a restart.
    *
-   * A gossip-only agent saves no peer's address, and no peer saves its address. So if either side
-   * is gossip-only and the seed hosts (`--join`) are down, we have to keep probing to find the
-   * restarted agent. The probes also tell a member if an operator has dismissed it by mistake.
+   * A gossip-only agent (it never has a lease) saves no addresses, and nobody saves its address. If
+   * either of us is gossip-only and the seed hosts (`--join`) are down, only our probes can find
+   * the restarted agent. They also tell a member that an operator has removed it by mistake.
    */
   #mayRestartUnseen({ departed, info }: Member): boolean {
     if (info.meta.isGossipOnly) return departed !== null;
     return departed === 'stopped' && this.#self.info.meta.isGossipOnly;
   }
 
-  // The results of a roll call. We don't announce them, because our peers take part in the roll
-  // call too.
+  // The results of a roll call. We don't announce them, because our peers take part too.
 
   #observePresent(member: Member, since: number, now: MonotonicMs): void {
     if (member.suspectSince === null) {
@@ -468,8 +471,8 @@ export class FailureDetector {
 
   #observeAbsentBatch(absent: readonly Member[], now: MonotonicMs): void {
     for (const member of absent) if (member.isLive) this.#suspect(member, 'roll-call', now);
-    // More suspects will follow. While follow-ups run, head-count.ts calls our list unsettled, so
-    // load balancers don't act on a partial result.
+    // More suspects will follow. Follow-ups keep head-count.ts out of `connected`, so load
+    // balancers don't act on a partial result.
     this.#followUp(FOLLOW_UP_PROBES - this.#followUpsWithoutMiss);
   }
 
@@ -479,13 +482,13 @@ export class FailureDetector {
       if (member.isLive) this.#suspect(member, 'roll-call', now);
       else this.#stopProbing(member);
     }
-    // Drop the queued probes of present members. They were doubted by peers whose rolls were still
-    // incomplete.
+    // Drop the queued probes of present members. Peers only doubted them because their own rolls
+    // were still incomplete.
     for (const member of this.#inState('queued')) if (member.isLive) this.#stopProbing(member);
-    // Check that we still reach the others. We may have been cut off halfway through, with a roll
-    // that looks like a majority.
+    // Check that we still reach the others. We may have been cut off after a majority had already
+    // answered.
     if (hasNewSuspects) this.#followUp(FOLLOW_UP_PROBES);
-    // Each agent retries a random share of the absent, so that each gets a few more probes in all.
+    // Each agent retries a random share of the absent, so each of those gets a few more probes.
     const share = TRIES_PER_ABSENT / (1 + this.#list.liveCount);
     for (const member of absent) {
       if (this.#random.chance(share)) this.deferProbe(member);
@@ -498,7 +501,7 @@ export class FailureDetector {
     return this.#byState[state];
   }
 
-  /** Changes a member's probe record, and keeps our indexes in step with it. */
+  /** Changes a member's probe record, and updates our indexes. */
   #update(member: Member, changes: Partial<ProbeRecord>): void {
     const before = member.probe;
     member.probe = { ...before, ...changes };
@@ -522,7 +525,7 @@ export class FailureDetector {
   }
 
   /**
-   * Returns the age of the member's latest heartbeat, without the time before we were listening.
+   * Returns the time since the member's last heartbeat or `#listeningSince`, whichever is later.
    */
   #silenceMs(member: Member, now: MonotonicMs): number {
     return now - Math.max(member.sentAtByAge, this.#listeningSince);
@@ -530,8 +533,8 @@ export class FailureDetector {
 }
 
 /**
- * Whether to tell more peers of our doubt. On a bad network, a suspicion takes extra misses, and
- * the first three peers may not have heard us, so that nobody would vouch.
+ * Whether to tell more peers of our doubt. Needing extra misses means a lossy network, so the first
+ * three peers may not have heard us, and nobody would vouch.
  */
 function shouldRepeatDoubt(misses: number): boolean {
   return misses > USUAL_MISSES_MAX && misses % MISSES_BEFORE_DOUBT === 0;

@@ -1,15 +1,15 @@
 // Decides whether this host is *cut off*: it reaches neither a majority of the voters nor more than
-// half of the fleet. Unlike a roll call (roll-call.ts), which asks the other hosts who is alive,
-// this *head count* only counts the live members in our own list.
+// half of the fleet. This *head count* sends no packets of its own, unlike a roll call
+// (roll-call.ts). It counts the live members in our list. Lists differ between hosts, so locks and
+// leases must not rely on the result.
 //
 // Without it, a load balancer that is cut off from a thousand hosts would suspect them all, drop
 // healthy servers, and never conclude that the fault is its own.
 //
-// The *fleet* is every host in our list, except those that have departed, and those that we have
-// suspected for a minute while we were in the majority. A minority keeps counting its suspects
-// until the list forgets them, an hour later. While we count suspects, a new host takes the place
-// of one instead of growing the fleet, or a rollout that replaces hosts would look like a
-// partition. Lists differ between hosts, so locks and leases must not rely on the result.
+// The *fleet* is the live hosts plus the suspects that still count. In the majority, a suspect
+// counts for a minute. In a minority, it counts until the list forgets it, an hour later. A new
+// host takes the place of a counted suspect instead of growing the fleet. Otherwise a rollout that
+// replaces hosts would look like a partition.
 
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { LocalMember } from '../list/local-member.ts';
@@ -22,7 +22,7 @@ import { type FailureDetector, FOLLOW_UP_PROBES } from './failure-detector.ts';
 /** Our side of a partition. `unknown` means that our list is still changing too much to act on. */
 export type Side = 'majority' | 'minority' | 'unknown';
 
-/** The states, and the side that users see in each. `HeadCount.#nextState` has the transitions. */
+/** The states, each with the side that users see. `HeadCount.#nextState` has the transitions. */
 const SIDE_BY_STATE = {
   /** Our list isn't complete yet (catch-up.ts). */
   joining: 'unknown',
@@ -57,8 +57,8 @@ export class HeadCount {
   /** The number of hosts in the fleet, including this one. */
   #fleetSize = 1;
   /**
-   * The fleet size that a cut-off peer reported. A new agent needs it, because it never learns of
-   * hosts that are already suspect.
+   * The fleet size that a peer in a minority reported. A new agent needs it, because it never
+   * learns of hosts that are already suspect.
    */
   #inheritedFleet: { readonly size: number; readonly until: number } | null = null;
 
@@ -82,8 +82,8 @@ export class HeadCount {
   }
 
   /**
-   * Whether our list has never been complete, and we aren't known to be in the majority. Unlike
-   * `isCatchingUp`, this also holds while no peer answers, however long that lasts.
+   * Whether we are still waiting for a complete list, and aren't known to be in the majority.
+   * Unlike `isCatchingUp`, this also holds while no peer answers.
    */
   get awaitsList(): boolean {
     return !this.#catchUp.isListComplete && this.side !== 'majority';
@@ -96,8 +96,8 @@ export class HeadCount {
     if (state === this.#state) return;
     this.#state = state;
     this.#changedAt = now;
-    // `review` also shrinks the fleet, but only in the majority. Where hosts crash all the time, we
-    // may be back in `checking` before each round, so we use this moment too.
+    // Suspects only expire while we are in the majority. If hosts crash all the time, we may be
+    // back in `checking` before each `onRound`, so we expire them here too.
     this.#shrinkFleet(now);
   }
 
@@ -121,16 +121,16 @@ export class HeadCount {
 
     if (this.#wasOutnumbered || (state === 'recovering' && !hasSettled)) return 'recovering';
     if (!this.#catchUp.isListComplete) return 'joining';
-    // While several hosts flap, one roll call follows another, so we only wait for the first.
+    // While several hosts flap, roll calls never stop, so we only wait for the first.
     const awaitsRollCall = rollCall.isRunning && rollCall.endedAt < this.#changedAt;
     if (isFollowingUp || (state !== 'connected' && awaitsRollCall)) return 'checking';
     return 'connected';
   }
 
   /**
-   * Returns the fleet size to tell our peers, or 0 if our count may be too low. A new agent may
-   * never have seen the whole fleet, and an agent that reaches the voters stops counting suspects
-   * even on the smaller side of a partition.
+   * Returns the fleet size to tell our peers, or 0 if we seem to be in the majority but may have
+   * undercounted. A new agent may never have seen the whole fleet. An agent that reaches the voters
+   * stops counting suspects even on the smaller side of a partition.
    */
   sizeToReport(now: MonotonicMs): number {
     if (isOutnumbered(this.#list.liveCount, this.#fleetSize)) return this.#fleetSize;
@@ -150,7 +150,7 @@ export class HeadCount {
         this.#inheritedFleet = { size: fleetSize, until: now + SUSPECT_COUNTED_FOR_MS };
       }
     } else if (this.#wasOutnumbered && !isOutnumbered(this.#list.liveCount, fleetSize)) {
-      // The peer's size makes us a majority, so we adopt it: the fleet shrank while we were away.
+      // The fleet shrank while we were away. By the peer's count, we are a majority.
       this.#fleetSize = fleetSize;
       this.#inheritedFleet = null;
     }
@@ -164,9 +164,7 @@ export class HeadCount {
     }
   }
 
-  /**
-   * Expires old counts, and probes a suspect if we are cut off. Call this once per gossip round.
-   */
+  /** Handles timeouts once per gossip round, and probes a suspect if we are cut off. */
   review(now: MonotonicMs): void {
     this.#catchUp.checkTimeout(now);
     if (this.#inheritedFleet !== null && now > this.#inheritedFleet.until) {
@@ -191,8 +189,8 @@ export class HeadCount {
   }
 
   /**
-   * Keeps the fleet size at least at the number of live hosts, and at most at that number plus the
-   * suspects that still count.
+   * Clamps the fleet size between the number of live hosts and that number plus the counted
+   * suspects.
    */
   #resizeFleet(): void {
     const { liveCount, countedSuspects } = this.#list;

@@ -2,15 +2,15 @@
 // detector (Hayashibara, Défago, Yared and Katayama, 2004).
 //
 // No fixed timeout suits every network: one that is quick on a clean LAN raises false alarms all
-// day under packet loss. We ask instead how likely a live member is to be this silent, given how
-// the network has behaved lately. A probability of 10^-phi is reported as phi.
+// day under packet loss. We instead estimate the probability p that a live member is this silent,
+// given how the network has behaved lately. Then phi = -log10(p).
 //
-// The paper looks only at the time since the last heartbeat. With gossip that time varies so much
-// that a verdict takes 10 s with five members and minutes with a thousand, so we add a second kind
+// The paper looks only at the time since the last heartbeat. With gossip, that time varies so much
+// that a verdict takes 10 s with five members and minutes with a thousand. So we add a second kind
 // of evidence: unanswered probes. Probabilities multiply, so the two phis add up.
 //
 // One set of estimates serves all members, because their counters reach us by the same random
-// paths. Round trips differ from one member to the next: see probe-timeouts.ts.
+// paths. Only round trips are kept per member (probe-timeouts.ts).
 
 import { clamp } from '../../base/pure/numbers.ts';
 
@@ -22,8 +22,8 @@ export const PHI_SUSPECT = 8;
 /** A floor for the deviation, so that a slight delay on a very regular network raises no alarm. */
 const AGE_DEVIATION_MS_MIN = 250;
 /**
- * Bounds on the estimated packet loss. With a loss near 0, a single missed probe would be decisive,
- * and near 1, misses would count for nothing.
+ * Bounds on the estimated packet loss. Near 0, a single missed probe would be decisive. Near 1,
+ * misses would count for nothing.
  */
 const LOSS_BOUNDS = { min: 0.05, max: 0.7 };
 
@@ -37,7 +37,7 @@ export class Phi {
     return Math.max(0, ageMs - this.#ageMs.mean) / (deviationMs * Math.LN10);
   }
 
-  /** Returns the phi of n misses in a row, which a live member has with a probability of loss^n. */
+  /** Returns the phi of n misses in a row. For a live member, their probability is loss^n. */
   ofMisses(misses: number): number {
     return misses * -Math.log10(clamp(this.#loss.mean, LOSS_BOUNDS));
   }
@@ -47,9 +47,7 @@ export class Phi {
     this.#ageMs.add(ageMs);
   }
 
-  /**
-   * Records that a member proved alive after this many misses, which were therefore packet loss.
-   */
+  /** Records that a member proved alive after this many lost probes. */
   sampleLoss(misses: number): void {
     for (let i = 0; i < misses; i++) this.#loss.add(1);
     this.#loss.add(0);

@@ -1,16 +1,16 @@
 // Decides how long a probe waits for its answer. The timeout is 1.5 times the largest of three
 // estimates: the member's round trip, the network's typical round trip, and our own CPU delay. With
-// the profile `lan`, it stays between 150 ms (on a healthy network) and a second.
+// the profile `lan`, it stays between 150 ms and a second.
 //
-// Suppose one estimate served all members. Host A stalls for four seconds, and then answers all of
-// our probes. We would then give every member far too long, and take five times as long to notice
-// that B has crashed. A host on another continent would have that effect permanently. So we keep
-// round trips per member, and use the median of several members for the network.
+// We keep round trips per member, and use the median of several members for the network. Suppose
+// host A stalls for four seconds, and then answers all of our probes. With a single estimate, every
+// member would get a long timeout, and we would take five times as long to notice that B has
+// crashed. A host on another continent would have that effect permanently.
 //
-// Now suppose the whole network is slow for a while. In a fleet, we only contact B every few
-// minutes, so its slow samples would linger, and we would be late to notice its crash. If samples
-// simply expired, a host that really is slow would flap. So we note how much of each round trip all
-// members shared, and deduct that part once the network has recovered.
+// Now suppose the whole network is slow for a while. In a large cluster, we only contact B every
+// few minutes, so its slow samples would linger, and we would be late to notice its crash. Samples
+// can't simply expire, or a host that really is slow would flap. So each sample notes the delay
+// that all members shared, and we deduct that part once the network has recovered.
 
 import { clamp, lowerMedian } from '../../base/pure/numbers.ts';
 import type { Timings } from '../../base/pure/timings.ts';
@@ -25,9 +25,9 @@ const TIMEOUT_MS = { min: 150, max: 1000 };
 /** The timeout, as a multiple of the largest estimate. */
 const MARGIN = 1.5;
 /**
- * We expect a round trip to take this many times as long as our timers are late. A timer waits for
- * the CPU once, but a packet also waits for each packet ahead of it in the socket's queue. Late
- * answers would only reveal a busy CPU after our retries had made it worse.
+ * The round trip that we expect for each millisecond that our timers are late. A timer waits for
+ * the CPU once, but a packet also waits for each packet ahead of it. We can't wait for late answers
+ * to reveal a busy CPU, because by then our retries have added to the load.
  */
 const ROUND_TRIP_PER_LATENESS = 10;
 /**
@@ -78,7 +78,9 @@ export class ProbeTimeouts {
     return ROUND_TRIP_PER_LATENESS * (lowerMedian(this.#latenessMs)! - this.#harmlessLatenessMs);
   }
 
-  /** After a prompt answer, counts our latest lateness as harmless, unless it was a real stall. */
+  /**
+   * Learns our latest lateness as harmless, unless it was a stall. Call it after a prompt answer.
+   */
   #learnHarmlessLateness(): void {
     const lateMs = this.#latenessMs[0]!;
     if (lateMs >= this.#limitsMs.min) return;
@@ -92,8 +94,8 @@ export class ProbeTimeouts {
   }
 
   /**
-   * The median round trip of the members that answered last, or 0 if there are none. In a large
-   * cluster, a single member's samples are often missing or old.
+   * The median round trip of the live members that answered last, or 0 if there are none. In a
+   * large cluster, a single member's samples are often missing or old.
    */
   get typicalMs(): number {
     return lowerMedian(this.#recentRoundTripsMs) ?? 0;
@@ -106,9 +108,9 @@ export class ProbeTimeouts {
 }
 
 /**
- * Returns a member's second slowest round trip, because one slow answer says nothing about the
- * next. For a doubted member we take the third slowest, since two samples from an old busy spell
- * must not stretch every timeout. We first deduct any network-wide delay that has since ended.
+ * Returns a member's second slowest round trip, so that one outlier doesn't count. For a doubted
+ * member we take the third slowest, or two samples from an old busy spell would stretch each of its
+ * timeouts. We first deduct any network-wide delay that has since ended.
  */
 function slowRoundTripMs(
   roundTrips: readonly RoundTrip[],

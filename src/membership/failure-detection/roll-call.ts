@@ -1,19 +1,17 @@
 // The *roll call* finds out who is alive when too many members are in question to probe them one by
-// one. This file exchanges its messages, and attendance.ts picks whom to call. (head-count.ts is
-// separate: it counts our list to tell whether we are cut off.)
+// one. This file exchanges its messages, and attendance.ts picks whom to call.
 //
 // Suppose 200 of 1,000 hosts die. If each survivor probed each of them, that would take half a
 // minute, and so much CPU that healthy hosts would miss probes too. So the survivors pool what they
-// learn. They don't share who is dead, which depends on who is asking. Each shares its *roll*, the
-// members that have answered somebody, which stays true however the network is split.
+// learn. They don't share who seems dead, because that depends on who is asking. Each shares its
+// *roll*, the members that have answered somebody. That stays true however the network is split.
 //
 // 1. An agent whose probes back up starts with an empty roll. So does everybody that it calls.
 // 2. In each *turn*, which lasts one probe timeout, we call a few members. Each answers with ids
-//    from its roll, and we add them and the member itself to ours, so rolls grow exponentially. Ids
-//    only travel in answers, so a host that can't both receive and send gets on nobody's roll.
-// 3. Some calls go to members that are still absent, so that each of them gets about three per turn
-//    from all agents together. A turn that finds nobody is therefore like a missed probe of them
-//    all.
+//    from its roll. We add those and the member itself to our roll, so rolls grow exponentially. A
+//    host that can't both receive and send never answers, so it gets on nobody's roll.
+// 3. Some calls go to members that are still absent. Each of them gets about three calls per turn
+//    from all agents together. If none turns up, the turn is like a missed probe for each of them.
 //
 // Nobody coordinates this. Many agents start at about the same time, and their rolls merge.
 
@@ -39,15 +37,14 @@ const { shortIdsMax, membersMax } = LIST_LIMITS;
 /** Rolls that began within this time of each other belong to the same roll call. */
 const SKEW_MS = 2000;
 /**
- * The shortest time that we wait for absent members, so that a distant host's answer can get
- * around. We count from the start of the oldest roll that we have merged, so that all agents finish
- * together.
+ * The shortest time that we wait for absent members, so that a distant host's answer can spread. We
+ * count from the start of the oldest merged roll, so that all agents finish together.
  */
 const SEARCH_MS_MIN = 3000;
 /**
- * A peer keeps up with us if its roll is at least this share of ours in length. Even a peer's
- * finished roll may lack a few distant hosts. With a share of 1, those hosts would have longer
- * rolls than their peers, and would wait in vain for the peers to catch up.
+ * A peer *keeps up* if its roll is at least this fraction as long as ours. Even a finished roll may
+ * lack a few distant hosts. At 1, those hosts would have longer rolls than their peers, and would
+ * wait in vain for the peers to catch up.
  */
 const KEEPS_UP_SHARE = 0.9;
 const JOINED_IDS_MAX = 16;
@@ -56,11 +53,11 @@ const JOINED_IDS_MAX = 16;
  */
 const ABSENT_BATCH_SIZE = 512;
 
-/** The failure detector, which draws the conclusions. */
+/** The failure detector's callbacks. */
 interface RollCallListener {
   /** How long to wait for answers. */
   turnMs(): number;
-  /** Reports that the member has answered somebody, no earlier than `since`. */
+  /** Reports that the member answered somebody at `since` or later. */
   onPresent(member: Member, since: number, now: MonotonicMs): void;
   /** Reports some absent members ahead of `onEnd`, if there are too many for one step. */
   onAbsentBatch(absent: readonly Member[], now: MonotonicMs): void;
@@ -132,8 +129,8 @@ export class RollCall {
     if (running === null || step.now < running.nextTurnAt) return;
     const { attendance, next } = running;
     const isOver = attendance.isExhausted && step.now - this.#rollBeganAt >= this.#searchMsMin;
-    // We end early once all are present. A host with a loose cable starts a roll call whenever it
-    // comes back, so that case must be cheap.
+    // We end early if all are present. A host with a loose cable starts a roll call each time that
+    // it reconnects, so that case must be cheap.
     running.isEnding ||= isOver || attendance.isComplete;
     if (!running.isEnding) return this.#takeTurn(running, step);
     if (attendance.newlyAbsentCount > ABSENT_BATCH_SIZE) return;
@@ -149,9 +146,8 @@ export class RollCall {
   }
 
   /**
-   * Reports one batch of absent members, if there are too many to end the roll call at once. Call
-   * this only when the timer fires. If each packet caused a batch, dozens of batches could run in
-   * one pass of the event loop.
+   * Reports one batch of absent members, if there are too many to report at once. Call this only
+   * from the timer. A batch per packet could mean dozens in one pass of the event loop.
    */
   reportAbsentBatch(now: MonotonicMs): void {
     const running = this.#running;
@@ -166,13 +162,13 @@ export class RollCall {
       .filter((member) => member !== undefined);
   }
 
-  /** Joins the caller's roll call if it is newer than ours, and returns our answer to the call. */
+  /** Returns our answer to a call, after trying to join the caller's roll call if it is newer. */
   answer(caller: Member, call: Call, echo: number, now: MonotonicMs): Roll {
     const since = now - call.ageMs;
     if (this.#isOutdatedBy(since)) this.#join(call.id, since, now);
     if (call.rollSize > this.#roll.size) this.#running?.attendance.observeLongerRoll(caller);
-    // If our roll is still outdated, `#join` has declined. Unless we have already joined that roll
-    // call, we are busy with an earlier one, and say so.
+    // If our roll is still outdated, `#join` has declined: we have either joined that roll call
+    // before, or are busy with an earlier one. If we are busy, we say so.
     if (this.#isOutdatedBy(since) && !this.#joinedIds.includes(call.id)) {
       return { kind: 'roll', isTakingPart: false, ageMs: 0, present: [], echo };
     }
@@ -183,7 +179,7 @@ export class RollCall {
     return { kind: 'roll', isTakingPart: true, ageMs: now - this.#rollBeganAt, present, echo };
   }
 
-  /** Adds the sender and its roll to our roll, and reports the members that were absent so far. */
+  /** Adds the sender and its roll to our roll, and reports the members that have turned up. */
   merge(sender: Member, roll: Roll, now: MonotonicMs): void {
     const running = this.#running;
     // An answer that was held up in the network says nothing about who is alive now.
@@ -218,7 +214,7 @@ export class RollCall {
     return this.#rollBeganAt < since - this.skewMs;
   }
 
-  /** Joins a roll call with an empty roll, or queues it if another is still running. */
+  /** Joins a roll call with an empty roll, or queues it if ours is still running. */
   #join(id: number, since: number, now: MonotonicMs): void {
     // We never join the same roll call twice. A call that has waited in a slow host's socket looks
     // new, so that host and its peers would keep restarting each other.

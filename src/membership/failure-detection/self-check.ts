@@ -7,11 +7,12 @@
 // 1. A gossip round whose push gets no answer is *missed*. That may be the fault of the peer or of
 //    the link to it, so the next round also probes two *controls*: the peers that have answered
 //    most recently. If one of those doesn't answer either, we count an *own miss*.
-// 2. Every answer reports how many rounds its sender has missed. If our own misses far exceed that,
-//    we gossip that we are *unstable*. So if the network is bad for everybody, nobody is unstable.
+// 2. Answers report how many rounds their sender has missed. If our own misses far exceed that, we
+//    gossip that we are *unstable*. If the network is equally bad for everybody, nobody is
+//    unstable.
 //
-// Only balancers and operators act on this. An unstable member is probed and suspected like any
-// other, and keeps its lease and its locks.
+// Only load balancers and operators act on this. An unstable member is probed and suspected like
+// any other, and keeps its lease and its locks.
 
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { LocalMember } from '../list/local-member.ts';
@@ -25,11 +26,11 @@ export const UNSTABLE = 'unstable';
 
 /** How many rounds we remember, and how many we need before we report our misses to peers. */
 const ROUNDS = { max: LIST_LIMITS.missedRoundsMax, min: 16 };
-/** We are unstable with this many own misses, plus twice the missed rounds of a typical peer. */
+/** We are unstable if own misses >= EXCESS_MISSES + 2 * a typical peer's missed rounds. */
 const EXCESS_MISSES = 6;
 /**
- * To be unstable, this share of our missed rounds must also be own misses. Behind a broken link we
- * probe controls so often that even slight loss would add up to `EXCESS_MISSES`.
+ * We are only unstable if at least this share of our missed rounds are own misses. A broken link
+ * makes us probe controls so often that even slight loss would add up to `EXCESS_MISSES`.
  */
 const OWN_SHARE_MIN = 1 / 2;
 /**
@@ -38,13 +39,13 @@ const OWN_SHARE_MIN = 1 / 2;
  */
 const SILENT_ROUNDS_MAX = 4;
 /**
- * How many controls we probe. These probes bypass the rate limit on other probes (budget.ts, R14),
- * which a lossy host has already used up.
+ * How many controls we probe. These probes bypass the rate limit (spreading/budget.ts, R14 in
+ * quorum/RULES.md), because a lossy host has already used it up.
  */
 const CONTROL_COUNT = 2;
 /** How many peers' reports we keep, and how many of them `typicalMissedRounds` treats as new. */
 const PEER_REPORTS = { max: 8, newest: 3 };
-/** For this many rounds after we have become unstable, we say so to everybody who probes us. */
+/** For this many rounds after becoming unstable, we tell everybody who probes us. */
 const NEWS_ROUNDS = 20;
 
 type Report = Pick<Answer, 'missedRounds'>;
@@ -69,12 +70,11 @@ interface PeerReport {
 export class SelfCheck {
   readonly #self: LocalMember;
   readonly #digests: DigestSender;
-  /**
-   * Our recent rounds, newest first. The first still awaits its answers, so it doesn't count yet.
-   */
+  /** Our recent rounds, newest first. The first still awaits answers, and doesn't count yet. */
   #rounds: readonly Round[] = [];
   /**
-   * The peers that answered last, newest first. We keep a spare, in case one of them misses a push.
+   * The stable peers that answered last, newest first. One is a spare, in case another misses a
+   * push.
    */
   #controls: readonly Member[] = [];
   /** What our peers have said about their own rounds, newest first. */
@@ -127,8 +127,8 @@ export class SelfCheck {
   }
 
   /**
-   * Drops the controls that didn't answer, since they may be dead, unless nobody else answered
-   * either.
+   * Drops the controls that didn't answer, since they may be dead. If nobody answered, we keep
+   * them.
    */
   #dropSilentControls({ silentControls }: Round): void {
     const didAnyPeerAnswer = this.#silentRounds === 1;
@@ -150,8 +150,8 @@ export class SelfCheck {
       ];
     }
 
-    // We only decide when a peer's report arrives. While we hear nobody, our peers may be just as
-    // badly off as we are.
+    // We only decide when a peer's report arrives. Without one, we can't tell whether our peers are
+    // any better off.
     if (missedRounds === undefined) return;
     const oldest = this.#rounds.at(-1)?.counter ?? 0;
     const others = this.#peerReports.filter(
@@ -184,8 +184,8 @@ export class SelfCheck {
   }
 
   /**
-   * Counts the missed rounds after which a control was silent too. It ignores controls that are
-   * unstable or fail `isRelevant`.
+   * Counts the missed rounds after which a control was silent too. Only stable controls that pass
+   * `isRelevant` count.
    */
   #countOwnMisses(isRelevant: (control: Member) => boolean): number {
     const isConfirmedBy = ({ silentControls }: Round): boolean =>
@@ -203,9 +203,9 @@ export function isUnstable({ values }: { readonly values: Values }): boolean {
 }
 
 /**
- * Returns our missed rounds, scaled up to a full history, or nothing if we have too few rounds.
+ * Returns our missed rounds, scaled up to `ROUNDS.max`, or nothing if we have too few rounds.
  * Without scaling, a restarted agent would report few misses on a lossy network, and its peers
- * would take themselves for unstable.
+ * would conclude that they are unstable.
  */
 function reportOn(rounds: readonly Round[]): Report {
   if (rounds.length < ROUNDS.min) return {};
@@ -213,17 +213,18 @@ function reportOn(rounds: readonly Round[]): Report {
 }
 
 /**
- * Whether the round was missed although its peer isn't unstable. Our report and our own misses both
- * use this test, or healthy hosts would look worse than their peers once a zone became unstable.
+ * Whether the round was missed although its peer isn't unstable. Our report and our own misses must
+ * both use this test. Otherwise, an unstable zone would make healthy hosts look worse than their
+ * peers.
  */
 function isUnexplainedMiss({ isMissed, peer }: Round): boolean {
   return isMissed && !(peer !== undefined && isUnstable(peer));
 }
 
 /**
- * Counts the unexplained misses, but those of the worst peer only up to the number of the second
- * worst. Otherwise, among three hosts, a sick one would make both of its peers report many misses,
- * and wouldn't stand out.
+ * Counts the unexplained misses, and caps the worst peer's count at the second worst's. Otherwise
+ * one sick host among three would make both of its peers report many misses, and wouldn't stand
+ * out.
  */
 function countMissed(rounds: readonly Round[]): number {
   const missed = rounds.filter(isUnexplainedMiss);
@@ -237,9 +238,9 @@ function countMissed(rounds: readonly Round[]): number {
 
 /**
  * Returns the median of our peers' reports, or more if the newest reports are higher. When loss
- * hits everybody, most reports are from before it began, and we would seem worse than our peers.
- * The newest reports only count up to `EXCESS_MISSES`, or the hosts behind one bad uplink would
- * excuse each other.
+ * hits everybody, most reports predate it, and the median alone would make us seem worse than our
+ * peers. We cap the newest at `EXCESS_MISSES`, or the hosts behind one bad uplink would excuse each
+ * other.
  */
 function typicalMissedRounds(newestFirst: readonly number[]): number {
   const median = newestFirst.toSorted((a, b) => a - b)[Math.floor(newestFirst.length / 2)]!;

@@ -1,9 +1,9 @@
 // Checksums of the member list, with which two agents find out where their lists differ
 // (anti-entropy.ts). Members are hashed into *buckets*, and each bucket has one checksum.
 //
-// A checksum covers the live processes and the versions of their values. Counters are left out,
-// since they never stop changing. So are suspect and departed members, because a new agent never
-// learns of them.
+// A checksum covers the live members and the versions of their values, such as tags. It omits
+// heartbeat counters, which never stop changing. It also omits suspect and departed members,
+// because a new agent never learns of them.
 
 import { type Incarnation, mix32 } from '../../base/pure/hash.ts';
 import { LIST_LIMITS } from '../messages.ts';

@@ -12,18 +12,17 @@ import type { Member } from './member.ts';
 export const FORGET_AFTER_MS = 3_600_000;
 /** How many counters we keep: enough for every host of a large fleet to restart a few times. */
 const PROCESSES_MAX = 4096;
-/** How many addresses we keep. One answer is enough to reunite two groups, so a few will do. */
+/** How many addresses we keep. One answer reunites two groups, so a few will do. */
 const ADDRESSES_MAX = 32;
 
 export class ForgottenMembers {
   /**
    * Addresses of forgotten gossip-only members, which we keep trying. Such a member stores nothing
-   * on disk, so it only knows its seeds. Suppose the seeds are gone, and a partition lasts until
-   * both sides have forgotten each other. Without these addresses, the sides would never meet
-   * again.
+   * on disk, so it only knows its seeds (`--join`). Suppose the seeds are gone, and a partition
+   * lasts until both sides have forgotten each other. Only these addresses can reunite them.
    */
   readonly addresses = new Rotation<Address>();
-  /** For each process, the counter that it would have reached by the time we suspected it. */
+  /** For each process, the counter that it would have reached when we suspected it. */
   readonly #counters = new Map<number, number>();
 
   add({ incarnation, counter, sentAtByAge, suspectSince }: Member): void {
@@ -41,12 +40,12 @@ export class ForgottenMembers {
   }
 
   /**
-   * Whether an entry is too old to put its member back on our list.
+   * Whether a digest entry is too old to put its member back on our list.
    *
-   * Suppose B is paused while A restarts and we forget A's old process. B then wakes, and offers us
-   * that process. If we took it back, our peers would fetch it from us, and it could circulate for
-   * an hour. The reported age may look fresh, because B finds A's last packets in its socket when
-   * it wakes. So we check the counter too.
+   * Suppose B is paused while A restarts and we forget A's old process. B then wakes, and gossips
+   * that process to us. If we took it back, it could circulate for an hour. The reported age may
+   * look fresh, because B finds A's last packets in its socket when it wakes. So we check the
+   * counter too.
    */
   isOutdated({ incarnation, counter, ageMs }: DigestEntry): boolean {
     const lastCounter = this.#counters.get(shortKeyOf(incarnation)) ?? -1;

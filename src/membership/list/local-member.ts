@@ -23,7 +23,7 @@ export class LocalMember {
   load = 0;
   #info: MemberInfo;
   #clusterHash = 0;
-  // Version 0 means "nothing received yet", so our own values start at 1.
+  // Version 0 means "nothing received yet", so our versions start at 1.
   #values = Values.NONE.withNextVersion();
   #counter = 0;
 
@@ -53,9 +53,8 @@ export class LocalMember {
   }
 
   /**
-   * Advances and returns the heartbeat counter for a packet sent now. It counts ticks since the
-   * start rather than packets, so a receiver can also read it as our clock and recognize a delayed
-   * packet.
+   * Advances and returns the heartbeat counter for a packet sent now. It counts 10 ms ticks since
+   * our start, so a receiver can read it as our clock and recognize a delayed packet.
    */
   counterAt(now: MonotonicMs): number {
     const ticks = Math.floor((now - this.beganAt) / COUNTER_TICK_MS) + 1;
@@ -68,7 +67,10 @@ export class LocalMember {
     return asMonotonic(this.beganAt + COUNTER_TICK_MS * (counter - 1));
   }
 
-  /** Applies all of the changes, or none. Returns the reason if other members would refuse them. */
+  /**
+   * Applies the changes and returns null. If peers would refuse them, applies none and returns the
+   * reason.
+   */
   setValues(changes: ValueChanges, now: MonotonicMs): Refusal {
     const next = this.#values.with(changes, now);
     const problem = next === this.#values ? null : validateValues(next);
@@ -77,15 +79,15 @@ export class LocalMember {
   }
 
   /**
-   * If a peer holds a higher `version` of our values than we do, moves ours past it, or the peer
-   * would ignore our changes. This happens when an operator has removed us while we were still
-   * running, or when our machine was restored from a snapshot.
+   * Raises the version of our values past a peer's `version`, if that is higher. The peer would
+   * otherwise ignore our changes. This happens if an operator removed us while we were running, or
+   * our machine was restored from a snapshot.
    */
   overrule(version: number): void {
     if (version > this.#values.version) this.#values = this.#values.rewrittenAfter(version);
   }
 
-  // Our info and cluster travel in deltas, so these setters raise the version to spread them.
+  // These setters raise the version of our values, so that the change spreads with them.
 
   protected setInfo(info: MemberInfo): void {
     this.#info = info;

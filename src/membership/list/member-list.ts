@@ -1,5 +1,5 @@
-// The table of all other members, with the indexes that keep every lookup independent of its size.
-// member.ts describes one entry, and merge.ts records the counters that we receive.
+// The table of all other members, with indexes so that lookups needn't scan it. member.ts describes
+// one entry, and merge.ts records the counters that we receive.
 //
 // A host that has restarted has several entries with one name. A member's *source* is the address
 // that its packets come from, which may differ from the address that it advertises.
@@ -36,7 +36,7 @@ export class MemberList {
   readonly #byBucket: MemberTables['byBucket'];
   readonly #notLive: MemberTables['notLive'];
   readonly #countedSuspects: MemberTables['countedSuspects'];
-  /** Hosts that we have suspected since before this time are no longer part of the fleet. */
+  /** Hosts that became suspect before this time no longer count as part of the fleet. */
   #countedSince: number = LONG_AGO;
   #changed = new Set<Member>();
 
@@ -101,7 +101,7 @@ export class MemberList {
     return this.#all.at(position);
   }
 
-  /** Returns the processes with this name. After a restart, there are several for a while. */
+  /** Returns the processes with this name. A restart leaves several for a while. */
   named(name: string): Member[] {
     return [...this.#byName.get(name)];
   }
@@ -150,7 +150,7 @@ export class MemberList {
     });
   }
 
-  /** Stops counting the hosts that have been suspect since before this time, a batch per call. */
+  /** Stops counting the hosts that became suspect before `cutoffAt`. Each call checks one batch. */
   expireCountedSuspects(cutoffAt: number): void {
     this.#countedSince = cutoffAt;
     for (const member of this.nextCountedSuspects(EXPIRY_CHECKS_MAX)) {
@@ -160,7 +160,7 @@ export class MemberList {
 
   /**
    * Updates the host's entry in `countedSuspects`. A host doesn't count if one of its processes is
-   * live, if the latest has said goodbye, or if the suspicion is too old.
+   * live, if its latest process has departed, or if the suspicion is too old.
    */
   #updateCountedSuspect(member: Member): void {
     const { name } = member.info;
@@ -175,14 +175,14 @@ export class MemberList {
   }
 
   /**
-   * Adds a member, or updates its info if we already list it. Returns the listed object, or null if
-   * there is no room or the member is this process.
+   * Adds a member. If we already list it, updates its info if the new info is newer. Returns the
+   * listed object, or null if there is no room or the member is this process.
    */
   add(member: Member, source: Address | null = null): Member | null {
     const known = this.get(member.incarnation);
     if (known !== undefined) {
       const isNewer = member.info.meta.version > known.info.meta.version;
-      // `#byName` is keyed by the name, so we refuse a new one. An honest process never changes it.
+      // We refuse a change of name, which would break `#byName`. No honest process makes one.
       if (isNewer && member.info.name === known.info.name) {
         known.info = member.info;
         this.markChanged(known);
@@ -202,9 +202,9 @@ export class MemberList {
   }
 
   /**
-   * Returns whether another member fits at this source, after dropping the oldest one that isn't
-   * live if necessary. Containers reuse addresses under ever new names, and would otherwise be
-   * locked out by their predecessors.
+   * Returns whether another member fits at this source. If it is full, drops the oldest member that
+   * isn't live. Containers reuse addresses under new names, so their predecessors would otherwise
+   * lock them out.
    */
   #makeRoomAt(source: Address): boolean {
     const atSource = this.#bySource.get(source);
@@ -215,9 +215,9 @@ export class MemberList {
   }
 
   /**
-   * Returns whether another member fits in the list, after dropping one that isn't live if
-   * necessary. Such members stay for an hour, so when a large fleet is replaced, its old hosts
-   * would otherwise lock out the new ones.
+   * Returns whether another member fits in the list. If it is full, tries to drop a member that
+   * isn't live. Those stay for an hour, so the old hosts of a replaced fleet would otherwise lock
+   * out the new ones.
    */
   #makeRoom(): boolean {
     if (this.size < LIST_LIMITS.membersMax) return true;
@@ -263,9 +263,9 @@ export class MemberList {
   }
 
   /**
-   * Handles an answer to a packet that we sent at `askedAt`. If the member was already marked as
-   * replaced by then, it gets its address back. The mark was a mistake: a late packet can make a
-   * dead process look like the successor of a running one.
+   * Gives a replaced member its address back, if it has answered a packet that we sent after the
+   * replacement. The others at that address become replaced instead. This corrects a mistake: a
+   * late packet can make a dead process look like the successor of a running one.
    */
   reclaimSource(member: Member, source: Address, askedAt: MonotonicMs): void {
     if (askedAt < member.replacedAt) return;
@@ -280,8 +280,8 @@ export class MemberList {
   }
 
   /**
-   * Marks a member as changed if its new heartbeat has overtaken that of another process with the
-   * same name. Users may be shown whichever of the two we heard from last.
+   * Marks a member as changed if its heartbeat is now newer than that of another process with its
+   * name. Users may be shown whichever of the two we heard from last.
    */
   markIfOvertaking(member: Member, previousSentAt: MonotonicMs): void {
     for (const other of this.#byName.get(member.info.name)) {

@@ -23,7 +23,7 @@ export interface MemberTables {
     has(name: string): boolean;
     entries(): Iterator<[string, Member], undefined>;
   };
-  /** Creates a set for a caller that may have to put most of the list into it. */
+  /** Creates a set that may have to hold most of the list. */
   newSet(): MemberSet;
 }
 
