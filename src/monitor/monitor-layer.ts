@@ -12,8 +12,8 @@ import { sharePause } from './problems/pauses.ts';
 import { createProblems, droppedPackets } from './problems/problem-sources.ts';
 
 /**
- * How often we poll the comparison of the hosts' clocks (jobs/clock-comparison.ts), and log dropped
- * packets. The interval begins at `first`, and doubles until it reaches `max`.
+ * How often we log dropped packets and check whether a clock comparison is due
+ * (jobs/clock-comparison.ts). The interval doubles from `first` up to `max`.
  */
 const POLL_INTERVAL_MS = { first: 2000, max: 8000 };
 
@@ -36,7 +36,7 @@ export function createMonitorLayer(
   const { problems, connections } = createProblems(startup, components, parts);
   core.pauses.subscribe(() => sharePause(core.context));
   core.recorder.subscribe((event) => {
-    // The lease may run out a moment after a pause, so we only now know if the pause fenced us.
+    // The lease may run out just after a pause. Only then do we know that the pause fenced us.
     if (event.type === 'fenced') sharePause(core.context);
     problems.handleEvent(event);
     parts.hooks.handleEvent(event);

@@ -1,31 +1,27 @@
-// Another process, as this agent knows it. We compare our terms with those of SWIM, the best-known
-// membership protocol. A member can be:
+// Another agent process, as we know it. SWIM, the best-known membership protocol, uses some of the
+// terms below differently. A member can be:
 //
-// - *live:* we take it to be running. Users see `alive`.
+// - *live:* we believe that it is running. Users see `alive`.
 // - *suspect:* it has missed too many probes, or a roll call (failure-detector.ts). Unlike in SWIM,
-//   each agent reaches this verdict for itself, and there is no later state `dead`.
+//   each agent decides this for itself, and there is no later state `dead`.
 // - *departed:* it has said goodbye, or an operator has done so for it.
 //
 // A *doubt* is a flag in our gossip that means "I can't confirm that this member is running, so
-// please probe it too". It does the job of SWIM's ping-req. Unlike SWIM's suspect message, it
-// accuses nobody, so the member has nothing to refute. `isDoubted` says whom we doubt, and
-// vouches.ts explains how a doubt ends.
+// please probe it too". It does the job of SWIM's ping-req. The member doesn't have to refute it.
+// `isDoubted` says whom we doubt, and vouches.ts explains how a doubt ends.
 //
-// All of these are only our opinions. Where comments call a host alive or dead, they mean its real
-// state. Neither doubt nor suspicion makes a host *overdue* or *failed*. Those states belong to the
-// quorum layer, and rest on fixed timeouts (quorum/RULES.md).
+// These states are only our opinions. Comments say alive or dead for a host's real state. Only the
+// quorum layer declares a host *failed*, and it uses fixed timeouts (quorum/RULES.md).
 //
 // A member is identified by its *incarnation*, which stands for one run of an agent. Unlike SWIM's,
 // it's never incremented: a restarted agent is a new member with the same name.
 //
-// We keep two estimates of when a member last sent a heartbeat, because they fail in different
-// ways:
+// We keep two estimates of when a member last sent a heartbeat:
 //
-// - `sentAtByAge` believes the age that comes with a counter. It's accurate, and drives the failure
-//   detector, but it's fooled by a packet that sat in a queue for a minute.
-// - `sentAtByCounter` reads the counter as the member's clock. We *calibrate* that clock against
-//   ours by the fastest packet so far. A delayed counter is then already old when it arrives,
-//   whatever its sender claims.
+// - `sentAtByAge` trusts the age that is reported with a heartbeat counter. It's accurate, and the
+//   failure detector uses it. But a packet that sat in a queue for a minute fools it.
+// - `sentAtByCounter` reads the counter as the member's clock, so a delayed counter looks as old as
+//   it is. We *calibrate* that clock against ours, using the fastest packet so far.
 
 import type { Incarnation } from '../../base/pure/hash.ts';
 import type { Address, NodeId } from '../../base/pure/ids.ts';
@@ -41,13 +37,11 @@ import type { MemberInfo } from '../messages.ts';
 import { Values } from '../values/values.ts';
 import { NOT_PROBED } from './probe-record.ts';
 
-/** The key of the value that a process sets just before it exits. */
+/** The key under which a member's goodbye is gossiped among its values. */
 export const DEPARTED = 'departed';
 /** How a process has departed: its agent has `stopped`, or its host has `left` the cluster. */
 export type Departed = 'stopped' | 'left';
-/**
- * The value of `DEPARTED` that asks everyone to forget a suspect. It doesn't count as a goodbye.
- */
+/** The value of `DEPARTED` that asks everyone to forget a suspect. This is not a goodbye. */
 export const REMOVED = 'removed';
 
 /** After this many unanswered probes in a row, we doubt a member. */
@@ -55,13 +49,13 @@ export const MISSES_BEFORE_DOUBT = 2;
 
 /** How fast two clocks can drift apart, in milliseconds per millisecond. */
 const DRIFT_RATE_MAX = 2 * CLOCK_RATE_ERROR;
-/** How far one late direct packet moves the calibration. TCP's round-trip estimate uses 1/8 too. */
+/** A late direct packet shifts `beganAt` by this share of its delay, like TCP's RTT estimate. */
 const CALIBRATION_GAIN = 1 / 8;
 const NO_ROUND_TRIPS: readonly RoundTrip[] = [];
 
 export interface RoundTrip {
   readonly ms: number;
-  /** The quickest recent round trip to another member. It estimates the network-wide delay. */
+  /** The quickest recent round trip to any other member. It estimates the network-wide delay. */
   readonly sharedMs: number;
 }
 
@@ -88,7 +82,8 @@ export class Member {
   values = Values.NONE;
   load = 0;
 
-  // Only a heartbeat changes these, through the two `merge` methods below. The invariants:
+  // Only a heartbeat changes these, through the two `merge` methods below. A *direct* packet is one
+  // that came straight from the member. The invariants:
   //
   // - `counter` never decreases, except that the first direct packet overrules what peers reported.
   // - `sentAtByAge` never decreases.
@@ -161,19 +156,17 @@ export class Member {
     return this.#calibratedAt;
   }
 
-  /** When its last packet arrived. LONG_AGO if we only know it through others. */
+  /** When its last direct packet arrived, or LONG_AGO if none has. */
   get directAt(): MonotonicMs {
     return this.#directAt;
   }
 
-  /** Since when its packets have arrived without a gap of `failMs`. NEVER until the first one. */
+  /** Since when direct packets have arrived without a gap of `failMs`. NEVER before the first. */
   get directSince(): MonotonicMs {
     return this.#directSince;
   }
 
-  /**
-   * Whether another process has taken over the member's address, so that it seems to have exited.
-   */
+  /** Whether another process has taken over its address, which suggests that it has exited. */
   get isReplaced(): boolean {
     return this.replacedAt !== NEVER;
   }
@@ -202,9 +195,8 @@ export class Member {
   }
 
   /**
-   * Records a heartbeat, unless we are calibrated and already have a counter at least as high.
-   * `sentNoLaterThan` is the latest time at which it can have been sent, and calibrates
-   * `sentAtByCounter`. `sentAtByAge` is when it was sent according to its reported age.
+   * Records a heartbeat if its counter is higher than the one we have, or if we are uncalibrated.
+   * `sentNoLaterThan` calibrates `sentAtByCounter`.
    */
   mergeCounter(counter: number, sentNoLaterThan: MonotonicMs, sentAtByAge = sentNoLaterThan): void {
     if (this.#isCalibrated && counter <= this.#counter) return;
@@ -218,9 +210,8 @@ export class Member {
   }
 
   /**
-   * Updates `beganAt`. Network delay only ever makes that time look later, so we keep the earliest
-   * estimate. The old estimate is first moved forward by as much as the two clocks may have
-   * drifted.
+   * Updates `beganAt`. Network delay can only make an estimate too late, so we keep the earlier of
+   * the old and the new one. We first add the possible clock drift to the old one.
    */
   #calibrate(sentAt: MonotonicMs): void {
     const driftedBeganAt = this.#isCalibrated
@@ -232,15 +223,14 @@ export class Member {
 
   /** Records the counter of a packet that came straight from the member. */
   mergeDirectCounter(counter: number, now: MonotonicMs, isAfterGap: boolean): void {
-    // Discard the calibration at the first direct packet. It came from others, and may be wrong.
+    // Until the first direct packet, the calibration came from others and may be wrong. Discard it.
     if (this.#directAt === LONG_AGO) this.#calibratedAt = LONG_AGO;
     const isNewer = counter > this.#counter;
     this.mergeCounter(counter, now);
     this.#directAt = now;
     if (isAfterGap) this.#directSince = now;
-    // Direct packets are rarely delayed, so if one looks late, we move the calibration toward it.
-    // Otherwise a virtual machine that was paused together with its clock would seem silent for
-    // minutes.
+    // Direct packets are rarely delayed, so if one looks late, we shift the calibration toward it.
+    // Otherwise a virtual machine whose clock was paused would seem silent for minutes afterward.
     if (isNewer) {
       this.#beganAt = asMonotonic(this.#beganAt + CALIBRATION_GAIN * (now - this.sentAtByCounter));
     }

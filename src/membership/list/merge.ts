@@ -9,7 +9,7 @@ import type { DigestEntry, Header } from '../messages.ts';
 import type { Member } from './member.ts';
 import type { MemberList } from './member-list.ts';
 
-/** Records a heartbeat that somebody else reports. Returns false if ours is at least as high. */
+/** Records a heartbeat that a peer reports. Returns false if the counter isn't new to us. */
 export function mergeEntry(
   list: MemberList,
   member: Member,
@@ -20,8 +20,8 @@ export function mergeEntry(
   if (member.counter === 0) list.markChanged(member);
   const sentAt = asMonotonic(now - ageMs);
   const { sentAtByAge } = member;
-  // We only calibrate the member's clock (member.ts) by a reported age if we have nothing else.
-  // Otherwise each agent's error would add to the next one's as the counter travels around.
+  // Only the first calibration (member.ts) uses the reported age. If all did, each agent's error
+  // would add to the next one's as the counter travels around.
   member.mergeCounter(counter, member.calibratedAt === LONG_AGO ? sentAt : now, sentAt);
   list.markIfOvertaking(member, sentAtByAge);
   member.load = load;

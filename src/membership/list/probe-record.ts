@@ -14,13 +14,13 @@ export type ProbeState =
   /** We are waiting for an answer. A live member gets several probes, and a suspect gets one. */
   | 'probing'
   /**
-   * The probe has low priority, and starts once the queue is empty. Either the member is new to us,
-   * or it was absent from a roll call (roll-call.ts). We recheck absent members because a small
-   * minority can't call everybody in time, and may have overlooked a host on its own side.
+   * The probe starts once the queue is empty. The member is new to us, or was absent from a roll
+   * call (roll-call.ts). A roll call may end before it has reached everybody, so we recheck some of
+   * the absent members.
    */
   | 'deferred';
 
-/** What we knew when we began to suspect a member, for the log and the phi that we show. */
+/** What we knew when we began to suspect a member. It is logged and shown to users. */
 export interface SuspicionEvidence {
   readonly cause: 'missed-probes' | 'roll-call';
   readonly missedProbes: number;
@@ -42,22 +42,20 @@ export interface ProbeRecord {
 
   // The remaining fields are reset when we stop probing.
 
-  /**
-   * We are probing the member because another has just become suspect, and more may have failed.
-   */
+  /** We are probing it because another member has just become suspect, and more may have failed. */
   readonly isFollowUp: boolean;
   /** Some peers that doubt this member too, for the log. */
   readonly doubters: readonly MemberInfo[];
   /**
    * We have adopted a peer's doubt without waiting for misses of our own. We do that if we lack the
-   * member's values, or know of no heartbeat from it since we started or woke from a pause.
+   * member's values, or know of no heartbeat since our own start or last pause.
    */
   readonly sharesPeerDoubt: boolean;
   /** How many probes in a row have timed out. */
   readonly misses: number;
   /**
-   * The member has been silent since another process with its name began. We check this after each
-   * miss, and during a roll call.
+   * A newer process has the member's name, and the member has been silent since that one started.
+   * This is updated after each miss, and during a roll call.
    */
   readonly seemsRestarted: boolean;
   /** When we sent the first of the current series of probes. */

@@ -1,13 +1,13 @@
 // Finds out whether the others can reach us at the address that we advertise.
 //
-// Host A starts before its VPN, and advertises its uplink's address. Once the VPN is up, all looks
-// well from A, because answers return to wherever a packet came from. But whatever B sends to the
-// advertised address is lost. Only B can see that, and only A can fix it.
+// Suppose host A starts before its VPN, and advertises its uplink's address. Once the VPN is up,
+// whatever B sends to that address is lost. A doesn't notice, because answers to its own packets
+// return to wherever those came from.
 //
-// So if B's probes go unanswered while A's packets come from another address, B sends a *complaint*
-// there along with each probe. A crash, a pause or a partition would stop probes and complaints
-// alike. If only the complaints arrive, the advertised address is wrong. A then gossips that, and
-// its agent looks for another address.
+// So if A doesn't answer B's probes, but its packets arrive from another address, B sends a
+// *complaint* to that address with each probe. A crash or a partition would stop both. If only the
+// complaints arrive, A knows that its advertised address is wrong. It then gossips that, and looks
+// for another address.
 
 import type { Address } from '../../base/pure/ids.ts';
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -16,12 +16,12 @@ import type { Member } from '../list/member.ts';
 import type { MemberList } from '../list/member-list.ts';
 import type { Complaint, GossipStep } from '../messages.ts';
 
-/** The key that a member sets if its address is wrong. The value is where its packets come from. */
+/** A member with a wrong address gossips this key. The value is where its packets come from. */
 export const MISADDRESSED = 'misaddressed';
 
 /**
- * How many complaints prove an address wrong. Random loss would hardly ever drop this many probes
- * in a row while their complaints get through.
+ * How many complaints in a row prove our address wrong. Random loss would hardly ever drop this
+ * many probes and spare their complaints.
  */
 const COMPLAINTS_MIN = 6;
 /** How long a complaint stays valid, in multiples of `Timings.failMs`. */
@@ -46,7 +46,7 @@ interface ComplaintStreak {
 export class AddressCheck {
   readonly #self: LocalMember;
   readonly #list: MemberList;
-  /** When each member's last push arrived. A push proves that our address works for its sender. */
+  /** When each member's last push or probe arrived, proving that it can reach our address. */
   readonly #pushedAt = new WeakMap<Member, MonotonicMs>();
   /** The members that say that their own address is wrong. */
   readonly #misaddressed = new Set<Member>();
@@ -98,7 +98,7 @@ export class AddressCheck {
     this.#streak = { first, count: count + 1, lastBy: sender, lastFrom: from, lastAt: now };
   }
 
-  /** Gossips the verdict as `MISADDRESSED`, so that other hosts don't blame a firewall. */
+  /** Sets or clears `MISADDRESSED`, which keeps other hosts from blaming a firewall. */
   publish(now: MonotonicMs): void {
     const source = this.verdict(now) === null ? undefined : this.#streak?.first.source;
     if (source !== this.#self.values.get(MISADDRESSED)) {

@@ -1,10 +1,12 @@
 // Finds out what our list lacks, by comparing it with our peers' lists (Demers et al., 1987).
 //
-// A change that spreads as news (push-counters.ts) misses up to about one host in twenty, and a
+// A change that is gossiped as news (push-counters.ts) misses up to about one host in twenty. A
 // host that is new, paused or cut off misses all news. So each round's push and its answer carry a
-// checksum of the list. If ours differs, we start a *comparison*: we send that peer one checksum
-// per bucket of the list (checksums.ts), and it answers with ordinary digests of the buckets that
-// differ. As long as those digests show us something new, we go on with other peers.
+// checksum of the list.
+//
+// If ours differs, we start a *comparison*. We send that peer one checksum per bucket of the list
+// (checksums.ts), and it answers with digests of the buckets that differ. If those show us
+// something new, we compare with more peers.
 
 import type { Address } from '../../base/pure/ids.ts';
 import { type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
@@ -16,7 +18,10 @@ import type { GossipStep } from '../messages.ts';
 import { Backoff } from './backoff.ts';
 import { type DigestSender, OTHER_ENTRIES_MAX } from './push-counters.ts';
 
-/** The most digests in one reply. The deltas that they lead to must fit in the asker's socket. */
+/**
+ * The most digests in one reply. The asker then requests deltas, which must fit in its socket
+ * buffer.
+ */
 const DIGESTS_MAX = 4;
 /** How many peers we try, since a comparison may be lost, or the peer may know nothing new. */
 const PEERS_TO_TRY = 2;
@@ -27,14 +32,14 @@ export class AntiEntropy {
   readonly #digests: DigestSender;
   readonly #random: Random;
   /**
-   * Backs off from differences that persist. Its key is the XOR of our checksum and the peer's,
-   * which stays the same when both lists get the same news.
+   * Delays comparisons for a difference that persists. The key is our checksum XOR the peer's,
+   * which stays the same when both lists get the same change.
    */
   readonly #backoff = new Backoff();
   #lastChecksum = 0;
   /** Whom to compare our list with, in this order. */
   #peers: Address[] = [];
-  /** Since when a comparison has been pending, or NEVER if none is. */
+  /** When the pending comparison was scheduled, or NEVER if there is none. */
   dueSince: number = NEVER;
 
   constructor(self: LocalMember, list: MemberList, digests: DigestSender, random: Random) {
@@ -52,9 +57,9 @@ export class AntiEntropy {
   observeChecksum(peer: Member, checksum: number | null, now: MonotonicMs): void {
     if (checksum === null || !peer.isLive || this.#list.isFull) return;
     const ours = this.checksum;
-    // If our own checksum has changed by exactly a known difference, that difference was resolved,
-    // so we reset its backoff. A flapping host causes the same difference every time, and would
-    // otherwise be repaired ever more slowly.
+    // If our checksum has changed by exactly a known difference, we have resolved it, so we reset
+    // its backoff. Otherwise a flapping host, which keeps causing the same difference, would make
+    // each repair slower than the last.
     this.#backoff.reset(ours ^ this.#lastChecksum);
     this.#lastChecksum = ours;
     const difference = checksum ^ ours;
@@ -77,9 +82,8 @@ export class AntiEntropy {
   }
 
   /**
-   * Answers a comparison with digests of the buckets that differ. Those may not all fit, so we
-   * start at a random bucket. Otherwise permanent differences in the first buckets could hide the
-   * rest.
+   * Answers a comparison with digests of the buckets that differ. They may not all fit, so we start
+   * at a random bucket. With a fixed start, permanent differences could crowd out the rest.
    */
   serve(to: Address, theirs: readonly number[], step: GossipStep): void {
     const ours = this.#list.checksums.byBucket(this.#self);

@@ -1,11 +1,10 @@
-// Exponential backoff for requests that don't help, tracked per key. Some member lists can never
-// agree, for example because one agent refuses a tag, and the agents must not keep asking each
-// other about it.
+// Exponential backoff, tracked per key. Some member lists can never agree, for example because one
+// agent refuses a tag. The backoff keeps the agents from constantly asking each other about it.
 
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 
 const WAIT_MS = { min: 250, max: 60_000 };
-/** Packet loss can spoil many attempts in a row, so the wait only doubles after this many. */
+/** The wait starts doubling after this many attempts. Packet loss alone can spoil many in a row. */
 const QUICK_ATTEMPTS = 16;
 const KEYS_MAX = 4096;
 

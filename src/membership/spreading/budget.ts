@@ -1,20 +1,19 @@
-// Limits what an agent sends because something has gone wrong (R14).
+// Limits the extra traffic that an agent sends when something goes wrong (R14 in quorum/RULES.md).
 //
-// Suppose the network is away for two seconds. Every host retries, probes and spreads the news, and
-// when the network is back, hosts with little CPU fall behind. Their answers are late, so everybody
-// retries again, and the outage outlives its cause: a metastable failure (Bronson et al., 2021).
+// Suppose the network is down for two seconds. Every host retries and probes, and when the network
+// is back, hosts with little CPU fall behind. Their answers are late, so everybody retries again,
+// and the outage outlives its cause: a metastable failure (Bronson et al., 2021).
 //
-// So regular messages and their answers always go out, and everything else waits until the budget
-// allows it, as with the retry budgets of Finagle and gRPC. This is a token bucket that can be
-// overdrawn, so whatever has been waiting goes out together, and a large batch only makes the next
-// one wait longer.
+// So retries, probes and the like wait for a budget, as in Finagle and gRPC. Regular messages and
+// their answers always go out. The budget is a token bucket that can be overdrawn: a whole batch
+// goes out at once, and the next one waits until the debt is repaid.
 
 import { asMonotonic, LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Timings } from '../../base/pure/timings.ts';
 
 /**
- * The longest round trip that counts as healthy. A slower one suggests that a host is short of CPU.
- * The limit grows with the base interval, because `wan` expects slower answers.
+ * A round trip is healthy up to `baseIntervals` times the base interval, or `minMs` if that is
+ * more. A slower one suggests that a host is short of CPU.
  */
 const HEALTHY_ROUND_TRIP = { baseIntervals: 0.1, minMs: 50 };
 
@@ -45,7 +44,7 @@ export class Budget {
     return now >= this.readyAt;
   }
 
-  /** Pays for what was sent, in the allowance's units, whether or not the budget was ready. */
+  /** Deducts `cost`, even if the budget is already overdrawn. */
   spend(cost: number, now: MonotonicMs): void {
     const { at, balance, perSecond } = this.#lastSpend;
     const allowance = this.#allowance();
@@ -58,14 +57,14 @@ export class Budget {
     return now >= this.#timeOfBalance(this.#lastSpend.burst / 2);
   }
 
-  /** Pays for something optional and returns true, unless less than half of the burst is left. */
+  /** Pays for something optional if `hasSpare` is true. Returns whether it paid. */
   trySpend(cost: number, now: MonotonicMs): boolean {
     if (!this.hasSpare(now)) return false;
     this.spend(cost, now);
     return true;
   }
 
-  /** Returns when the balance reaches `wanted`, if we spend nothing more. */
+  /** Returns when the balance reaches `target`, if we spend nothing more. */
   #timeOfBalance(wanted: number): MonotonicMs {
     const { at, balance, perSecond } = this.#lastSpend;
     return asMonotonic(at + (1000 * (wanted - balance)) / perSecond);

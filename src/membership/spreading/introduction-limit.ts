@@ -1,12 +1,14 @@
 // Limits the `who` and `hello` packets that we send in reply (introductions.ts), so that nobody can
-// use this agent to flood another host. Known members have a quota of their own, which a flood from
-// unknown senders can't use up.
+// use this agent to flood another host. Known and unknown senders have separate quotas, so a flood
+// from unknown ones can't crowd out the members.
 
 import { type Incarnation, shortKeyOf } from '../../base/pure/hash.ts';
 import { LONG_AGO } from '../../base/pure/monotonic.ts';
 import type { GossipStep } from '../messages.ts';
 
-/** The size of each quota. The quota for known members gets one more packet per member. */
+/**
+ * The size of the quota for unknown senders. The one for known senders adds a packet per member.
+ */
 const PACKETS_PER_INTERVAL = 64;
 /** How long we wait for an answer before we ask the same sender `who` again. */
 const WHO_GAP_MS = 50;

@@ -46,7 +46,7 @@ export class Introductions {
     step.send(to, { kind: 'who', incarnation: NO_INCARNATION });
   }
 
-  /** Drops a packet from an unknown sender, and asks who it is. */
+  /** Drops a packet from an unknown sender, and asks who it is if the rate limit allows. */
   requestIntroduction(sender: Incarnation, from: Address, step: GossipStep): void {
     step.drop('unknown-sender');
     if (this.#rateLimit.trySpendOnWho(sender, step)) {
@@ -55,8 +55,8 @@ export class Introductions {
   }
 
   /**
-   * Returns the sender of a packet and records its heartbeat, or returns undefined if the sender is
-   * unknown or refused. This also handles `who` and `hello`.
+   * Returns the sender of a packet and records its heartbeat. Returns undefined if the sender is
+   * unknown or refused. Also handles `who` and `hello`, and asks unknown senders who they are.
    */
   identify(
     from: Address,
@@ -79,7 +79,7 @@ export class Introductions {
     return member;
   }
 
-  /** Adds the sender of a hello to the list, or returns why not. */
+  /** Lists the sender of a `hello`, and replies if asked to. Returns why we refuse it, or null. */
   #admit(
     from: Address,
     header: Header,
@@ -97,7 +97,7 @@ export class Introductions {
     return null;
   }
 
-  /** Replies to a `who` with a `hello`, which asks for one in return if we don't know the asker. */
+  /** Replies to a `who` with a `hello`. If we don't know the asker, we request its `hello` too. */
   #answerWho(who: Who, from: Address, asker: Member | undefined, step: GossipStep): void {
     const isForAnyone = sameIncarnation(who.incarnation, NO_INCARNATION);
     if (!isForAnyone && !this.#list.isSelf(who.incarnation)) return step.drop('who-for-another');

@@ -1,9 +1,9 @@
 // Builds and sends *digests*, the messages that list members with their heartbeat counters.
 //
-// A digest has to fit in one datagram, so in a large cluster each round's push covers only a slice
-// of the list, and a change could wait minutes to be included. Urgent changes, such as a doubt
-// (list/member.ts), therefore go to a few random peers right away as *news*, and those peers pass
-// them on. That reaches about 19 in 20 members, and anti-entropy.ts covers the rest.
+// Once per gossip round, we *push* a digest to a random peer. It has to fit in one datagram, so in
+// a large cluster a member's turn may take minutes to come. Urgent changes, such as a doubt
+// (list/member.ts), go to a few random peers right away as *news*, and those pass them on. That
+// reaches about 19 in 20 members, and anti-entropy.ts covers the rest.
 
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -19,8 +19,8 @@ import { Vouches } from './vouches.ts';
 /** How many peers get a piece of news from each member that learns it. */
 export const FAN_OUT = 3;
 /**
- * How many recent suspects we add to a round's push. The answer tells us if they said goodbye while
- * we were cut off, which no checksum would show.
+ * How many recent suspects each round's push includes. The answer tells us if they said goodbye
+ * while we were cut off. Checksums wouldn't, since they only cover live members.
  */
 const SUSPECTS_PER_PUSH = 12;
 /** How many other members fit in a digest. One entry is our own. */
@@ -43,9 +43,7 @@ export class DigestSender {
     this.#cursor = random.below(LIST_LIMITS.membersMax);
   }
 
-  /**
-   * Queues news about this member, which goes to a few peers without waiting for the next round.
-   */
+  /** Queues this member's entry to be sent as news. */
   announce(member: Member): void {
     this.#unsentNews.add(member);
   }
@@ -92,7 +90,7 @@ export class DigestSender {
     return [...members];
   }
 
-  /** Sends a probe, which is a push with only our own entry. All that we want is an answer. */
+  /** Sends a probe, which is a push with only our own entry. */
   sendProbe(to: Member, step: GossipStep): void {
     this.sendPush(to, [], null, step);
   }
@@ -149,7 +147,7 @@ export function digestEntryOf(member: Member, now: MonotonicMs): DigestEntry {
   return { incarnation, counter, ageMs, load, version: values.version, isDoubted };
 }
 
-/** Whether we know something about a member that the pushed entry lacks. */
+/** Whether our answer to a pushed entry should mention this member. */
 function isWorthAnswering(ours: Member, theirs: DigestEntry): boolean {
   // Mention a suspect that the sender doesn't doubt, so that it probes that member too.
   if (ours.suspectSince !== null && !theirs.isDoubted) return true;

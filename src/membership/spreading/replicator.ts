@@ -1,9 +1,9 @@
-// Copies each member's info and values to all the others, as deltas (values.ts).
+// Copies each member's info and values to all the others, as *deltas*, the changes since some
+// version (values/values.ts).
 //
-// A digest only says which version its sender has, and whoever is behind asks for the difference.
-// That alone would spread every change, but slowly. So each agent that learns of a fresh change
-// also forwards it once, unasked. A member that we have never heard of is just a delta since
-// version 0, so this is also how a new host gets into every list.
+// Digests (push-counters.ts) carry the version of each member's values, and an agent that is behind
+// asks for the delta. That alone would be slow, so agents also forward each fresh change once,
+// unasked. New hosts get into every list the same way, as a delta since version 0.
 
 import type { Address } from '../../base/pure/ids.ts';
 import { asMonotonic, LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -29,18 +29,22 @@ import { type DigestSender, digestEntryOf, FAN_OUT } from './push-counters.ts';
 
 /** What's left of a datagram after the header and the encryption. */
 const DATAGRAM_PAYLOAD_BYTES = LIST_LIMITS.datagramBytesMax - 120;
-/** Deltas that need TCP share one message. Whatever exceeds this size is requested again later. */
+/**
+ * The limit for a TCP message of deltas. We send only one, and the peer requests the rest later.
+ */
 const STREAM_PAYLOAD_BYTES = 256 * 1024;
 
-/** How far `overwrite` skips ahead: far more versions than the member can have used meanwhile. */
+/**
+ * How many versions `overwrite` skips: far more than the member can have used without our knowing.
+ */
 const OVERWRITE_VERSION_GAP = 2 ** 24;
 /**
- * How many peers we forward changes to. With a fan-out of f, news misses a share of about e^-f.
+ * How many peers we forward changes to. With f peers, a share of about e^-f misses a change.
  *
- * After a burst of changes, agents compare their lists anyway. A single change gets more peers,
- * because it takes an agent a round to notice that it has missed one. A dismissal
- * (`Membership.dismiss`) gets the most, because checksums only cover live members and wouldn't
- * reveal the gap.
+ * - `burst`: few, because agents compare their lists after a burst anyway.
+ * - `single`: more, because an agent needs a gossip round to notice that it has missed one change.
+ * - `dismissal`: the most. Checksums only cover live members, so nobody would notice having missed
+ *   an operator's removal of a suspect.
  */
 const FAN_OUT_FOR = { burst: FAN_OUT, single: 4, dismissal: 12 };
 
@@ -67,7 +71,9 @@ export class Replicator {
     return this.#unsent.size > 0 || this.#self.values.version > this.#sentOwnVersion;
   }
 
-  /** Asks a peer for the values of which it has a newer version. Returns whether we asked. */
+  /**
+   * Requests deltas for the entries that are newer than ours. Returns whether we sent a request.
+   */
   request(peer: Address, offered: readonly DigestEntry[], step: GossipStep): boolean {
     const wanted = offered
       .map(({ incarnation, version: theirs }) => {
@@ -99,7 +105,7 @@ export class Replicator {
     sendDeltas(this.#digests.randomAddresses(fanOut), deltas, true, step);
   }
 
-  /** Sends a peer one of our own values with all later changes, as if it had asked for them. */
+  /** Sends a peer one of our own values and all later changes, unasked. */
   sendOwnValue(key: string, to: Address, step: GossipStep): void {
     const { incarnation, values } = this.#self;
     const entry = values.entry(key);
@@ -107,18 +113,18 @@ export class Replicator {
   }
 
   /**
-   * Sends all of our values to a few peers before we exit. A peer that lacked an earlier version
-   * couldn't apply a smaller delta, and couldn't ask us for the rest.
+   * Sends all of our values to a few peers before we exit. A smaller delta is useless to a peer
+   * that is behind, and we won't be there to send the rest.
    */
   sendAllOwnValues(step: GossipStep): void {
-    // Unlike `randomPeers`, include members that have missed a probe. We no longer read answers, so
+    // `randomPeers` would skip members that have missed a probe. We no longer read answers, so
     // their misses would never be cleared.
     const live = this.#list.all.filter(({ isLive }) => isLive);
     const to = this.#random.sample(live, FAN_OUT).map(({ info }) => info.address);
     sendDeltas(to, [this.#deltaOf(this.#self, 0, step.now)], true, step);
   }
 
-  /** Changes another member's values, under a version that it can't have used itself. */
+  /** Changes another member's values and spreads them, with a version far above its own. */
   overwrite(member: Member, changes: ValueChanges, { now }: GossipStep): void {
     const { values } = member;
     member.values = values
@@ -140,13 +146,13 @@ export class Replicator {
     sendDeltas([to], deltas, false, step);
   }
 
-  /** Applies the deltas that we have received, and queues the fresh ones to be passed on. */
+  /** Applies the deltas that we have received, and queues some of them to be passed on. */
   apply(sender: Member, { members, isNews }: MemberDeltas, step: GossipStep): void {
     for (const update of members) {
       const before = this.#list.get(update.entry.incarnation)?.values ?? Values.NONE;
       const member = this.#applyDelta(update, before, step);
-      // Don't pass on a delta that we had to request, since the others probably have it already,
-      // unless it came from the member itself.
+      // Pass on deltas that came unasked, or straight from their member. Our peers probably have
+      // the others already.
       if (member === null || !(isNews || member === sender)) continue;
       if (!this.#unsent.has(member)) this.#unsent.set(member, before.version);
     }
@@ -179,7 +185,8 @@ export class Replicator {
       return null;
     }
     member.values = values;
-    // A process joins at most one cluster, and we trust its own packets over a peer's report.
+    // A process's cluster never changes once it is set. If its own packets have told us, ignore
+    // this report.
     if (member.directAt === LONG_AGO || member.clusterHash === 0) {
       this.#list.setCluster(member, clusterHash);
     }
@@ -190,8 +197,8 @@ export class Replicator {
 
   #deltaOf(member: Member | LocalMember, since: number, now: MonotonicMs): MemberDelta {
     const { id, info, clusterHash, values } = member;
-    // We don't record at which version a member's info changed, so once the info has changed at
-    // all, every delta carries it.
+    // Include the info in a full copy, and in every delta if the info has ever changed. We don't
+    // record when it changed, so we can't tell whether the receiver has it.
     const identity = since > 0 && info.meta.version === 1 ? null : { id, info };
     const entry =
       member instanceof Member ? digestEntryOf(member, now) : this.#digests.ownEntry(now);
@@ -199,7 +206,7 @@ export class Replicator {
   }
 }
 
-/** Sends deltas, in datagrams where possible, so that the list still works if TCP is blocked. */
+/** Sends deltas, in datagrams where possible, so that gossip still works if TCP is blocked. */
 function sendDeltas(
   to: readonly Address[],
   deltas: readonly MemberDelta[],
@@ -230,7 +237,7 @@ function splitIntoBatches(deltas: readonly MemberDelta[], bytesMax: number): Mem
 
 /** Returns an upper bound on the encoded size. The numbers cover ids, ages and length prefixes. */
 function encodedBytesMax({ identity, delta }: MemberDelta): number {
-  // No other version is higher than the delta's own.
+  // No entry has a higher version than the delta, so this size is enough for all of them.
   const versionBytes = delta.version < 2 ** 7 ? 1 : 9;
   let bytes = 43 + versionBytes * (3 + delta.changed.length + delta.kept.length);
   for (const { key, value, ageMs } of delta.changed) {

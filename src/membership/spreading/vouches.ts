@@ -1,16 +1,15 @@
 // Ends a doubt (list/member.ts) once the doubted member has answered somebody. A *vouch* is the
-// message that says "this member has just answered, so stop probing it". It corresponds to the ack
-// that SWIM forwards after a ping-req, but it travels along every path that the doubt has taken.
+// message that says "this member has just answered, so stop probing it". It is like the ack that
+// SWIM forwards after a ping-req, but it follows every path that the doubt has taken.
 //
-// Suppose host B loses 80 % of its packets. A doubts B and tells three peers. B misses the probes
-// of two of them, who each tell three more. If an answer only helped whoever got it, the doubt
-// would reach the whole fleet and never end. A host that wakes from a pause would fare worse: the
-// fleet's probes overflow its socket, and each one that is lost there makes new doubts.
+// Suppose host B loses 80 % of its packets. A doubts B and tells three peers. Two of them get no
+// answer from B either, and each tells three more. Without vouches, the doubt would reach the whole
+// fleet and never end.
 //
-// So whoever gets an answer vouches for B to each peer that it has exchanged the doubt with, and
-// those peers do the same. A doubt takes two timeouts per hop, and a vouch none, so the vouch
-// catches up. B gets about as many probes as it takes to get one answer through, whatever the size
-// of the fleet.
+// So an agent that gets an answer vouches for B to each peer with which it has exchanged the doubt.
+// Those peers do the same. A doubt waits for two probe timeouts per hop, but a vouch doesn't wait,
+// so it catches up. B gets about as many probes as it takes to get one answer through, whatever the
+// size of the fleet.
 
 import type { Address } from '../../base/pure/ids.ts';
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -26,11 +25,13 @@ const PEERS_MAX = 12;
 /** How long doubts and answers stay relevant with the `lan` profile (see timeout-scale.ts). */
 const AGE_MS_MAX = {
   /**
-   * We send no vouch for an older doubt, because its peers have stopped probing. When a partition
-   * heals, such vouches would use up the budget that we need to probe the suspects.
+   * We don't vouch for an older doubt, because the peers have stopped probing by then. After a
+   * partition, such vouches would use up the traffic budget that we need to probe the suspects.
    */
   doubt: 4000,
-  /** For this long after an answer, we reply to late doubts with a vouch, or they would spread. */
+  /**
+   * For this long after an answer, we reply to further doubts with a vouch to stop their spread.
+   */
   offeredAnswer: 500,
   /** We accept a vouch for an answer up to this age. After that, the member may have died. */
   acceptedAnswer: 1000,
@@ -73,8 +74,8 @@ export class Vouches {
   }
 
   /**
-   * Replies to a peer's doubt with a vouch, if an answer from the member has only just ended our
-   * own doubt. Returns whether we did.
+   * Replies to a peer's doubt with a vouch if the member has only just answered, and we no longer
+   * doubt it. Returns whether we did.
    */
   tryVouch(member: Member, doubter: Address, now: MonotonicMs): boolean {
     if (member.isDoubted || !this.#isRecent('offeredAnswer', this.answeredAt(member), now)) {
@@ -98,7 +99,9 @@ export class Vouches {
     return unsent;
   }
 
-  /** Queues a vouch for each peer that shares the doubt, except `source`, which told us. */
+  /**
+   * Queues a vouch for each peer that shares the doubt, except `reporter`, and forgets the doubt.
+   */
   #endDoubt(member: Member, answeredAt: number, source: Member, now: MonotonicMs): void {
     this.#answeredAt.set(member, Math.max(answeredAt, this.answeredAt(member)));
     for (const peer of this.#peersSharingDoubt(member, now)) {

@@ -1,5 +1,5 @@
 // Tags are the values that users set, such as `web=8080`. They end up in terminals and in generated
-// configuration files on other hosts, so they are held to stricter rules than our own values.
+// configuration files on other hosts, so their rules are stricter than those for internal values.
 
 import type { Refusal } from '../../base/pure/refusal.ts';
 import { utf8Bytes } from '../../base/pure/text.ts';

@@ -1,6 +1,5 @@
-// Limits on the values that one member publishes, which are needed because every agent stores every
-// member's values. The owner and the receivers run the same check, so an agent can't publish
-// something that its peers would drop.
+// Limits the values that one member publishes, because every agent has to store them. The owner and
+// the receivers run the same check, so an agent can't publish something that its peers would drop.
 
 import type { Refusal } from '../../base/pure/refusal.ts';
 import { utf8Bytes, validateEncoding } from '../../base/pure/text.ts';

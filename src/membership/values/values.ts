@@ -1,12 +1,11 @@
-// The keys and values that one member publishes, such as its tags. Only that member writes them,
-// unless an operator removes it (`Replicator.overwrite`). So a single version number orders all
-// changes, as in Scuttlebutt (van Renesse et al., 2008). Other agents update their copies with
-// *deltas*, the changes since some version.
+// The keys and values that one member publishes, such as its tags. They normally have a single
+// writer, the member, so one version number orders all changes, as in Scuttlebutt (van Renesse et
+// al., 2008). The exception is an operator's removal (`Replicator.overwrite`). Other agents update
+// their copies with *deltas*, the changes since some version.
 //
-// Deletions are the hard part. The usual answer is a tombstone, which has to be kept until every
-// member has seen it, or a member that missed it brings the key back. Our deltas instead list the
-// entries that survive. Any other entry was deleted, so there are no tombstones to clean up, and a
-// copy is always a state that the writer really had.
+// A deletion usually needs a tombstone, which has to be kept until every member has seen it. Our
+// deltas instead list the entries that survive, and any other entry was deleted. So there are no
+// tombstones to clean up, and a copy is always a state that the writer really had.
 
 import { asMonotonic, type MonotonicMs } from '../../base/pure/monotonic.ts';
 

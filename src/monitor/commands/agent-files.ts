@@ -1,9 +1,9 @@
-// Checks that the agent that systemd starts can read its settings and its key.
+// Checks that the agent's systemd unit can read its settings and its key.
 //
 // Suppose root gives the settings file mode 0600 on every host. The agents have already read it,
 // and root's commands can still read it. So all looks well until a power failure, after which no
-// agent starts. To catch that early, `config check` and `doctor` test the files as the user of the
-// agent's unit. Just looking at the files' modes would overlook ACLs.
+// agent starts. To catch that early, `config check` and `doctor` test the files as the unit's user.
+// Just looking at the files' modes would overlook ACLs.
 
 import { spawnSync } from 'node:child_process';
 import { existsSync, realpathSync, statSync } from 'node:fs';
@@ -19,17 +19,15 @@ import { propertiesOf } from '../../services/systemd/systemctl.ts';
 
 const UNIT = 'quorate.service';
 const PROPERTIES = ['ActiveState', 'ExecStart', 'Environment', 'EnvironmentFiles'] as const;
-/**
- * The files whose ownership the unit repairs before each start, so that the agent can read them.
- */
+/** The unit repairs the ownership of these files before each start. */
 const REPAIRED_AT_START = [DEFAULT_KEY_FILE, keyringPath(STATE_DIR)];
 
 type Unit = Record<(typeof PROPERTIES)[number], string>;
 
 /**
- * Throws a Failure or an OperationalError about the first file that the agent can't use. Does
- * nothing if there is no unit, or if `onlyForSettingsFile` is given and isn't the unit's settings
- * file. Only root can run the check, so other users just get a hint to use sudo.
+ * Throws a Failure or an OperationalError about the first file that the agent can't use. The check
+ * needs root, so other users just get a hint to use sudo. It is skipped if the unit or its settings
+ * file is missing, or if `onlyForSettingsFile` names another file.
  */
 export async function checkAgentFiles(io: Io, onlyForSettingsFile?: string): Promise<void> {
   const unit = (await propertiesOf([UNIT], PROPERTIES))?.[0];
@@ -43,7 +41,7 @@ export async function checkAgentFiles(io: Io, onlyForSettingsFile?: string): Pro
   }
 
   const account = await accountOf(UNIT);
-  // A string explains why the unit's user is unknown, and without the user we can't test anything.
+  // A string is an error: the unit's user is unknown, so we can't test anything.
   if (typeof account === 'string') return;
   requireReadable(account, 'settings file', settingsFile);
 
@@ -65,9 +63,7 @@ export async function checkAgentFiles(io: Io, onlyForSettingsFile?: string): Pro
   readKeyring(keyFile);
 }
 
-/**
- * Returns a setting from the unit's command line or environment, which override the settings file.
- */
+/** Returns a setting from the unit's command line, or else from its environment. */
 function unitSetting({ ExecStart, Environment }: Unit, name: string): string | undefined {
   const flag = new RegExp(` --${name}[ =](\\S+)`);
   const variable = new RegExp(`\\b${environmentName(name)}=(\\S+)`);
@@ -81,8 +77,8 @@ function unitSetting({ ExecStart, Environment }: Unit, name: string): string | u
 function keyFileOf(unit: Unit, settingsFile: string): string | null {
   // An environment file could override any setting, and we don't read those files.
   if (unit.EnvironmentFiles !== '') return null;
-  // As root, `readConfigFile` rejects a file that another user owns. The settings file may belong
-  // to the agent's user if it is a systemd credential.
+  // We run as root, so `readConfigFile` would reject another user's file. That can happen with a
+  // systemd credential, which may belong to the agent's user.
   if (statSync(settingsFile).uid !== 0) return null;
   const { entries } = readConfigFile(settingsFile);
   const setting = (name: string): string | undefined =>
@@ -105,10 +101,11 @@ function requireReadable(account: Account, fileLabel: string, path: string): voi
 /**
  * Returns a command, or else advice, that gives the account read access to `path`.
  *
- * Root will paste the command, so it must do no harm. If the agent's user owns the directory, that
- * user could have replaced the file with a link to any other file, so our `chown` doesn't follow
- * links. And we only grant access to directories named `quorate`, never to one such as /root or
- * /etc/ssl/private.
+ * Root will paste the command, so it must do no harm:
+ *
+ * - `chown` doesn't follow links. An account that owns the directory could have replaced the file
+ *   with a link to any other.
+ * - We only open up directories named `quorate`, never one such as /root or /etc/ssl/private.
  */
 function repairHint(account: Account, path: string): string {
   if (String(statSync(dirname(path)).uid) === account.uid) {
@@ -122,8 +119,8 @@ function repairHint(account: Account, path: string): string {
   if (foreignDirectory !== undefined) {
     return `move the file out of ${foreignDirectory}, which that user can't enter`;
   }
-  // We print the group's name rather than its id, because the id differs between hosts, and the
-  // operator may need to run the same command on all of them.
+  // Use the group's name. Its id differs between hosts, and the operator may run the command on all
+  // of them.
   const entry = spawnSync('getent', ['group', account.gids[0]!], { encoding: 'utf8' }).stdout;
   const group = entry?.split(':')[0] || account.gids[0];
   const grant = (target: string, mode: string): string =>
@@ -141,8 +138,8 @@ function directoriesAbove(path: string): string[] {
 }
 
 /**
- * Returns true if the account may not read (`-r`) or enter (`-x`) the path. We enter `cwd` while we
- * are still root, so testing `.` checks that one directory, regardless of those above it.
+ * Returns true if the account may not read (`-r`) or enter (`-x`) the path. To test a directory
+ * regardless of its parents, pass it as `cwd` and test `.`. We enter `cwd` as root.
  */
 function isDenied({ uid, gids }: Account, test: '-r' | '-x', path: string, cwd = '/'): boolean {
   const user = [`--reuid=${uid}`, `--regid=${gids[0]}`, `--groups=${gids.join(',')}`];
