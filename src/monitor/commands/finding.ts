@@ -1,4 +1,4 @@
-/** The result of one check of `quorate doctor`, in the form in which `--json` prints it. */
+/** The result of one check by `quorate doctor`. `--json` prints these fields as they are. */
 export interface Finding {
   readonly host: string;
   /** What was checked, such as `TCP`, `disk` or `clock`. */

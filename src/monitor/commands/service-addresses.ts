@@ -1,8 +1,7 @@
-// The check of `quorate doctor` that tests whether the network delivers packets to the IP addresses
-// of services.
+// Tests whether packets reach the IP addresses of services, for `quorate doctor`.
 //
-// A host that takes over such an address announces that to its network. Most clouds ignore the
-// announcement, so no client would reach the address. The service's own health check can't notice
+// A host that takes over such an address announces it on the local network. Most clouds ignore the
+// announcement, and then no client can reach the address. The service's health check can't notice
 // that, because it runs on the host that has the address.
 
 import { once } from 'node:events';
@@ -15,10 +14,7 @@ import type { AgentClient } from '../../cli/find-agent.ts';
 import { isLinkLocalHost } from '../../settings/endpoint.ts';
 import type { Finding } from './finding.ts';
 
-/**
- * The ports that we try besides the agent's, because a firewall may block the agent's port on a
- * public address.
- */
+/** We try these ports as well as the agent's, which a firewall may block on a public address. */
 const WEB_PORTS = [80, 443];
 const CONNECT_TIMEOUT_MS = 3000;
 const UNREACHABLE_HINT =
@@ -26,9 +22,11 @@ const UNREACHABLE_HINT =
   'Otherwise, check the switch and the firewalls';
 
 /**
- * Returns a finding for each address of each running service that another host could take over. We
- * only connect to the address if this host is one of those *standby* hosts. Otherwise, the finding
- * says where to run the test. Returns no findings unless this host is quorate.
+ * Returns a finding for each address of a running service. It takes a *standby* to test one: a host
+ * that could take the service over. If this host isn't a standby, the finding says where to run the
+ * test.
+ *
+ * We skip services without a standby, and all services if this host isn't quorate.
  */
 export async function checkServiceAddresses(
   agent: AgentClient,
@@ -63,8 +61,8 @@ export async function checkServiceAddresses(
 }
 
 /**
- * Returns true if one of this host's interfaces is in the same subnet as `ip`. If none is, silence
- * doesn't prove a fault. For example, a standby gateway often has no address of its own on the
+ * Returns true if one of this host's interfaces is in the same subnet as `ip`. If none is, we may
+ * get no answer even though clients do. For example, a standby gateway often has no address on the
  * external network.
  */
 function isInOwnSubnet(ip: string): boolean {

@@ -1,5 +1,5 @@
-// `quorate ui`: prints the web page's URL. If the agent isn't serving the page itself (--http), we
-// proxy it on loopback until Ctrl-C. Every user on the host can connect to that port, so the URL
+// `quorate ui`: prints the URL of the cluster's web page. If we find no fixed `--http` port, we
+// proxy the page on loopback until Ctrl-C. Any local user can connect to the proxy, so its URL
 // carries a secret, which the browser trades for a cookie.
 
 import { spawn } from 'node:child_process';
@@ -47,7 +47,7 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
 
-  // We don't launch a browser here, because any user could read the secret from its arguments.
+  // We don't launch a browser here, because any user could see the secret in the process list.
   io.out.write(`http://127.0.0.1:${portOf(server)}/?key=${secret}\n`);
   io.err.write(
     'Serving the page until you press Ctrl-C. To reach it from other hosts, start the agent with --http ADDR:PORT\n',
@@ -57,8 +57,8 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
 }
 
 /**
- * Returns true if the request has our cookie and may be forwarded. Otherwise, answers the request
- * itself: with the cookie and a redirect if the URL has the secret, or else with an error.
+ * Returns true if the request may be forwarded. Otherwise, we have answered it here: a URL with the
+ * secret gets the cookie and a redirect, and anything else gets an error.
  */
 function authorize(
   { url, headers }: IncomingMessage,
@@ -66,7 +66,7 @@ function authorize(
   secret: string,
   port: number,
 ): boolean {
-  // Browsers share cookies between all ports of a host, so the cookie's name includes our port.
+  // The cookie's name includes our port, because browsers share cookies between a host's ports.
   // Otherwise, two instances of `quorate ui` would overwrite each other's cookie.
   const cookie = `quorate-${port}=${secret}`;
   try {
@@ -130,8 +130,8 @@ async function findEndpoints(
 }
 
 /**
- * Returns the HOST:PORT at which a browser can reach the agent's page, given the agent's `--http`
- * setting and its advertised address. Returns null if `--http` is off or uses a random port.
+ * Returns the HOST:PORT at which a browser can reach the agent's page. Returns null if
+ * `httpSetting` names no fixed port.
  */
 function pageAddress(httpSetting: string, advertisedAddress: string): string | null {
   const [, host = '', port = '0'] = /^(.*):(\d+)$/.exec(httpSetting) ?? [];

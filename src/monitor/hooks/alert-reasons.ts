@@ -1,11 +1,11 @@
 // Decides whether the operator needs a new message from an alert hook, and when it is due.
 //
-// Most reasons for a message have to apply for a while first. One fault often causes several
-// problems, which should share a message. And news of a problem that is over can usually wait for
-// the *all-clear*, the message that all is well.
+// Most reasons for a message have to apply for a while first. That lets the problems from one fault
+// share a message. It also lets a problem that is over wait for the *all-clear*, the message that
+// all is well.
 //
-// A *receipt* records what a message said (receipts.ts). An *untold episode* is a problem or
-// incident that no message has mentioned yet, and that may be over by now (episodes.ts).
+// A *receipt* records what a message said (receipts.ts). An *episode* is the history of a problem,
+// or of an *incident* such as a failover. It is *untold* until a message mentions it (episodes.ts).
 
 import type { HostProblemJson } from '../../api-types.ts';
 import type { Situation } from './alert-content.ts';
@@ -14,18 +14,18 @@ import type { Exchange } from './receipts.ts';
 
 /** Until the all-clear, we remind the operator this long after the last message. */
 const REMINDER_AFTER_MS = 4 * 3_600_000;
-/** How long an untold episode waits to be included in another message, before it causes one. */
+/** An untold episode waits this long for another message to include it. Then it causes its own. */
 const UNTOLD_WAIT_MS = 90_000;
 /**
- * After a message has listed episodes as over, new episodes only cause a message this much later.
- * Otherwise a fleet with a failover every minute would get a message for each.
+ * The time from a message that lists episodes as over until a new episode can cause another.
+ * Without it, a fleet with a failover every minute would get a message for each.
  */
 const EPISODE_MESSAGE_GAP_MS = 5 * 60_000;
 
 /** The findings of one poll, together with the receipt of the last message. */
 export interface Comparison extends Exchange {
   readonly situation: Situation;
-  /** The current problems, by the keys that a receipt would have for them. */
+  /** The problems that a message would list now, by key (alert-content.ts). */
   readonly listed: ReadonlyMap<string, HostProblemJson>;
   readonly isAllClear: boolean;
 }
@@ -40,8 +40,8 @@ interface Reason {
   /** How long the reason has to apply without a break before a message is due. */
   readonly waitMs: number;
   /**
-   * Whether the message is due even while a problem is in doubt because a host is restarting
-   * (doubts.ts). An incident can't wait, because we would forget it if this agent restarted too.
+   * Whether we send even while a restart may be hiding a problem (doubts.ts). An incident can't
+   * wait, because we would forget it if this agent restarted too.
    */
   readonly isSentDespiteDoubts?: true;
 }
@@ -64,7 +64,7 @@ function hasProblemBegun({ situation, listed, last }: Facts): boolean {
 }
 
 function mayProblemHaveEnded({ situation, stillOpen, last }: Facts): boolean {
-  // Without a receipt, the last message may have listed problems that are over by now.
+  // We don't know what the last message said, so it may have listed problems that are now over.
   if (last === null) return true;
   // Without a majority, a problem that has disappeared may just be out of sight.
   return situation.hasMajority && stillOpen.size < last.open.length;
@@ -80,13 +80,13 @@ function hasUntoldIncident(facts: Facts): boolean {
 
 /** Returns the untold episodes, except those that have to wait for `EPISODE_MESSAGE_GAP_MS`. */
 function untoldEpisodes({ situation, episodes, last }: Facts) {
-  // We subtract `UNTOLD_WAIT_MS`, because that wait only begins once we return the episode.
+  // We subtract `UNTOLD_WAIT_MS`, because an episode still waits that long after we return it.
   const hasJustReportedEpisodes =
     last !== null &&
     last.earlier.length > 0 &&
     situation.nowMs - last.sentAtMs < EPISODE_MESSAGE_GAP_MS - UNTOLD_WAIT_MS;
-  // Episodes from before the last message don't wait. The host that sent it didn't know of them,
-  // and if that host kept sending, they would never be reported.
+  // Episodes from before the last message skip the gap. Its sender didn't know of them, so if they
+  // waited, that host's messages could postpone them forever.
   return episodes.untold(hasJustReportedEpisodes ? last.sentAtMs : Number.POSITIVE_INFINITY);
 }
 
@@ -115,7 +115,8 @@ export class Reasons {
 
   /**
    * Returns when the next message is due, or Infinity if there is no reason for one. Most reasons
-   * also wait until `doubtsEndedAtMs`, when doubts (doubts.ts) stopped holding messages back.
+   * aren't due before `doubtsEndedAtMs`, because until then a restart may have hidden a problem
+   * (doubts.ts).
    */
   dueAtMs(doubtsEndedAtMs: number): number {
     const times = [...this.#dueAtMs].map(([reason, atMs]) =>

@@ -1,8 +1,8 @@
-// Sends the messages of one alert hook. Read alerts.ts first, which explains the design.
+// Sends the messages of one alert hook. alerts.ts explains the design.
 //
-// At each poll, we compare the current problems with the receipt of the last message (receipts.ts),
-// and check whether that calls for a new message (alert-reasons.ts). The hosts with this hook take
-// turns, so we only run it once the hosts ahead of us have had their chance.
+// At each poll, we compare the current problems with the last message's *receipt*, the record of
+// what it said (receipts.ts). If a new message is due (alert-reasons.ts), we run the hook. The
+// hosts with this hook have a fixed order, and we first give those ahead of us a chance to send.
 
 import type { GossipDependencies } from '../../agent/peers/gossiped-json.ts';
 import { hasCode } from '../../agent/problems/problem-codes.ts';
@@ -21,10 +21,7 @@ import { Retries } from './retries.ts';
 const ALL_CLEAR_AFTER_MS = 60_000;
 /** We wait this long for each host ahead of us, so that it has time to poll and run its command. */
 const STAGGER_MS = 15_000;
-/**
- * After our own hook recovers, the other voters get this long to retry theirs before we report that
- * those are failing.
- */
+/** After our hook recovers, other hosts get this long to retry theirs before we report them. */
 const PEER_RETRY_GRACE_MS = 3 * 60_000;
 
 interface SenderDependencies extends GossipDependencies {
@@ -35,7 +32,7 @@ interface SenderDependencies extends GossipDependencies {
 
 /** What the runs of a hook's command on this host have shown. */
 type HookState =
-  /** It has never run, or it failed to send something that no longer needs sending. */
+  /** It has never run, or it failed and we no longer have anything to send. */
   | { readonly kind: 'untested' }
   /** Its last run was a success. */
   | { readonly kind: 'working' }
@@ -47,7 +44,7 @@ export function stateAfterRun(failure: string | null): HookState {
   return failure === null ? { kind: 'working' } : { kind: 'failing', failure };
 }
 
-/** What a sender takes over from the previous agent on this host. */
+/** What we know about a hook from before this agent started. */
 export interface RestoredHook {
   readonly state: HookState;
   readonly downtime: Span;
@@ -55,7 +52,10 @@ export interface RestoredHook {
 
 /** What we compare between two polls, to decide whether a failed hook deserves an early retry. */
 interface Circumstances {
-  /** A reload creates a new object even if the hook is unchanged, which is how we notice it. */
+  /**
+   * A reload of the settings replaces this object even if the hook is unchanged. That lets us
+   * detect reloads.
+   */
   readonly hook: HookOptions;
   readonly last: Receipt | null;
   readonly episodeCount: number;
@@ -80,10 +80,7 @@ export class AlertSender {
   #previous: Circumstances | null = null;
   /** When we last saw a problem, a silent host or no majority, or else when we started. */
   #lastTroubleAtMs: number;
-  /**
-   * The time of the last poll at which we saw nothing wrong, but a problem was in doubt
-   * (doubts.ts).
-   */
+  /** When a problem in doubt (doubts.ts) was last the only thing wrong. */
   #lastInDoubtAtMs = Number.NEGATIVE_INFINITY;
   #lastFailingAtMs = Number.NEGATIVE_INFINITY;
   #isRunning = false;
@@ -118,7 +115,7 @@ export class AlertSender {
     if (this.#maySend(comparison)) void this.#send(hook, comparison);
   }
 
-  /** Removes the `hook-failed` problems of alert hooks that are probably out of date. */
+  /** Removes the reports of failed alert hooks that are probably out of date. */
   #withoutStaleHookFailures(situation: Situation): Situation {
     const problems = situation.problems.filter(
       (problem) => !this.#isStaleHookFailure(problem, situation.nowMs),
@@ -130,9 +127,8 @@ export class AlertSender {
     if (!hasCode(problem, 'hook-failed') || !problem.subject?.startsWith('alert (')) return false;
     // Our message needn't mention our own failure: if it arrives, the hook works again.
     if (problem.subject === this.subject && problem.host === this.#deps.view().name) return true;
-    // If our hook has just failed too, the network or the mail server was probably down for
-    // everybody, and the other host hasn't retried yet. But if the last message has already listed
-    // that host's failure, it stays on the list.
+    // If our hook failed recently too, the network or mail server was probably down for everybody.
+    // The other host just hasn't retried yet. We still keep a failure that the last message listed.
     const isAlreadyReported = this.#previous?.last?.open.includes(keyOf(problem));
     return !isAlreadyReported && nowMs - this.#lastFailingAtMs < PEER_RETRY_GRACE_MS;
   }
@@ -157,9 +153,9 @@ export class AlertSender {
   }
 
   /**
-   * Adds the last message's problems that are in doubt (doubts.ts) to `stillOpen`. We don't gossip
-   * these additions, because each new agent doubts everything at first. If it told the other hosts,
-   * a long rolling restart would keep every problem open.
+   * Keeps the last message's problems in `stillOpen` while a restart may be hiding them
+   * (doubts.ts). We don't gossip these additions. Every new agent doubts all problems at first, so
+   * a long rolling restart would keep them all open.
    */
   #withDoubtedProblemsOpen(
     exchange: Exchange,
@@ -178,7 +174,8 @@ export class AlertSender {
   #updateReasons(comparison: Comparison): void {
     const doesHookWork = this.#state.kind === 'working';
     this.#reasons.update({ ...comparison, episodes: this.episodes, doesHookWork });
-    // With no reason to send, we won't retry, so a failure would otherwise be reported forever.
+    // With nothing to send, we won't retry. So we forget the failure, or we would report it
+    // forever.
     if (this.#state.kind === 'failing' && this.#reasons.isEmpty) this.#state = { kind: 'untested' };
   }
 
@@ -193,9 +190,9 @@ export class AlertSender {
 
   #maySend({ situation: { nowMs }, hostsAhead }: Comparison): boolean {
     if (this.#isRunning || this.#retries.isBackingOff(hostsAhead, nowMs)) return false;
-    // While a problem is in doubt and nothing else is wrong, a message could neither list a problem
-    // nor say that all is well, so only an incident is worth sending. The doubt ends on all hosts
-    // at about the same time, and they take their turns from then on.
+    // While a problem in doubt is the only thing wrong, we can neither list it nor say that all is
+    // well. So only incidents get sent. The doubt ends on all hosts at about the same time, and the
+    // wait for the hosts ahead of us counts from then.
     const dueAtMs = this.#reasons.dueAtMs(this.#lastInDoubtAtMs + 1);
     return nowMs >= dueAtMs + hostsAhead * STAGGER_MS;
   }
@@ -218,7 +215,7 @@ export class AlertSender {
     this.receipts.record({ sentAtMs, ...contents });
   }
 
-  /** Returns the input of the command, and the `contents` for the receipt. */
+  /** Returns the `input` for the hook's command, and the `contents` of the receipt. */
   #compose({ situation, listed, stillOpen, last, isAllClear }: Comparison) {
     const { episodes } = this;
     const self = this.#deps.view().name;
@@ -229,7 +226,8 @@ export class AlertSender {
       open: situation.problems.map((problem) => episodes.withTimeSpan(problem, situation)),
       earlier,
       isAllClear,
-      // After a power failure of all hosts, a bare "All is well" would hide the outage.
+      // If no host has a receipt, all of them may have been down. "All is well" alone would hide
+      // that.
       downtime: last === null ? this.#downtime : null,
       remark: this.#remark(self, situation),
     };
@@ -257,10 +255,11 @@ export class AlertSender {
 
 /** Returns whether something has changed that justifies cutting the backoff short. */
 function isWorthRetrying(before: Circumstances, now: Circumstances, hostsAhead: number): boolean {
-  // After a reload, or another host's success, the command may work again.
+  // The command may work again if the settings were reloaded, or if another host has sent a
+  // message.
   if (now.hook !== before.hook || now.last !== before.last) return true;
   // A command that fails may still deliver its message, for example by email but not by chat. So
-  // the first host also retries early when it has something new to say.
+  // the first host in the order also retries early when it has something new to say.
   const hasSituationChanged =
     now.episodeCount !== before.episodeCount || now.hasMajority !== before.hasMajority;
   return hostsAhead === 0 && hasSituationChanged;

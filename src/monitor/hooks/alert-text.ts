@@ -11,8 +11,8 @@ import type { DatedProblem, Situation, Span } from './alert-content.ts';
 /** The most lines that we show for the open problems, and again for the earlier ones. */
 const LINES_MAX = 30;
 /**
- * Problems of one kind share a line if they have more subjects than this. The limit is higher than
- * in `status`, because the reader of an alert can't look up why each job or service has failed.
+ * If one kind of problem affects more subjects (such as jobs or services) than this, they share a
+ * line. `quorate status` has a lower limit, because its reader can look up the details.
  */
 const SUBJECTS_MAX = 20;
 const MINUTE_MS = 60_000;
@@ -25,7 +25,7 @@ export interface Alert {
   readonly earlier: readonly DatedProblem[];
   readonly isAllClear: boolean;
   /**
-   * When our agent was down. It's only set if we know of no earlier message from this hook, as
+   * When our agent was down. We only set this if we know of no earlier message from this hook, as
    * after a power failure of all hosts.
    */
   readonly downtime: Span | null;
@@ -61,14 +61,14 @@ export function alertText(alert: Alert, situation: Situation): string {
     .join('\n');
 }
 
-/** Returns the most important fact about the present, with which the first line begins. */
+/** Returns the start of the first line: the most important fact about the current state. */
 function stateText(
   { self, isAllClear }: Alert,
   { hasMajority, problems, silentHosts, services, setAside }: Situation,
   [first, ...others]: readonly { readonly message: string }[],
 ): string {
-  // A cluster that has met an older one and stood down (stopped its work) has no leases, although
-  // all of its voters may answer. "No majority" would be misleading then.
+  // A cluster that meets an older cluster gives up its leases (it *stands down*). Its voters may
+  // all still answer, so "no majority" would be misleading.
   const causes = problems.filter((problem) => kindOf(problem).explainsFence);
   const hasStoodDown =
     causes.length > 0 && causes.every((cause) => hasCode(cause, 'other-cluster'));
@@ -84,8 +84,8 @@ function stateText(
 }
 
 /**
- * Returns the lines about what is over. Whatever lasted a minute or more comes first, so that the
- * email's subject names the outage rather than the failover at its end.
+ * Returns the lines about past problems. Those that lasted a minute or more come first. That way,
+ * the summary names the outage rather than the brief failover that ended it.
  */
 function earlierLines(
   { self, earlier, downtime }: Alert,
@@ -106,12 +106,12 @@ function linesOf(problems: readonly DatedProblem[]) {
   const problemsWithSpans = problems.map(({ problem, ...span }) => ({ ...problem, ...span }));
   return groupByCodeAndSubject(problemsWithSpans, SUBJECTS_MAX).map((group) => ({
     ...summarizeGroup(group, null),
-    // A failover's duration is an upper bound, because a host that had no lease can't tell whether
-    // other hosts ran the work in the meantime.
+    // A failover's duration is only an upper bound. While a host has no lease, it can't tell
+    // whether others are running the work.
     isUpperBound: hasCode(group[0]!, 'failover'),
     sinceMs: Math.min(...group.map(({ sinceMs }) => sinceMs)),
     untilMs: Math.max(...group.map(({ untilMs }) => untilMs)),
-    // The line also says "on and off" if some problem didn't overlap with the first one.
+    // We also say "on and off" if one of the problems didn't overlap with the first.
     isRecurring: group.some(
       ({ isRecurring, sinceMs, untilMs }) =>
         isRecurring || sinceMs > group[0]!.untilMs || untilMs < group[0]!.sinceMs,

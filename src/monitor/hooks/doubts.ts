@@ -1,25 +1,27 @@
 // Keeps alerts from mistaking a restart for a repair.
 //
-// Suppose that a tag's check is failing on host A, and A restarts. The problem vanishes with the
-// old agent, and the new one needs a while to find it again. Without this file, host B would say
-// that all is well in between.
+// Suppose that a health check is failing on host A, and A restarts. The problem vanishes with the
+// old agent, and the new one needs a while to find it again. In between, host B must not say that
+// all is well.
 //
-// So a problem is *in doubt* if it vanishes within a minute of the time at which some host stops or
-// starts, and it stays in doubt until that host's restart is over. We don't ask whether that host
-// has anything to do with the problem, because many problems involve several hosts or name none.
+// So a problem is *in doubt* if it vanishes within a minute of any host stopping or starting. The
+// doubt lasts until that restart is over. Any host counts, because many problems involve several
+// hosts or name none.
 //
 // This is unrelated to a *doubt* in gossip, which is about whether a member is alive.
 
 import { RESTART_MS, WARM_UP_MS } from '../problems/problem-kinds.ts';
 import type { Situation } from './alert-content.ts';
 
-/** A host that stops or starts this close to the end of a problem may be the reason for it. */
+/**
+ * If a host stops or starts within this time of a problem vanishing, the restart may be the cause.
+ */
 const COINCIDENCE_MS = 60_000;
 /** A doubt lasts no longer than one slow restart, even if a host restarts again and again. */
 const DOUBT_MS_MAX = RESTART_MS + WARM_UP_MS;
 /**
  * A key that matches any problem. A new agent can't know which problems vanished just before it
- * started, so it pretends that this one did.
+ * started, so it assumes that all of them did.
  */
 const ANY_PROBLEM = '*';
 
@@ -31,8 +33,8 @@ interface Doubt {
 
 export class Doubts {
   /**
-   * The problems that have vanished recently, by key (alert-content.ts). An entry without hosts is
-   * kept for `COINCIDENCE_MS`, because we may yet learn of a restart.
+   * The problems that have vanished recently, by key (alert-content.ts). We keep each for at least
+   * `COINCIDENCE_MS`, unless it returns, because we may yet learn of a restart.
    */
   readonly #byKey = new Map<string, Doubt>();
   #previousKeys: ReadonlySet<string> = new Set([ANY_PROBLEM]);

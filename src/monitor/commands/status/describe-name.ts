@@ -19,7 +19,7 @@ import { lockDescription } from './describe-lock.ts';
 import { serviceDescription } from './describe-service.ts';
 import { type Description, descriptionText } from './description.ts';
 
-/** Prints the description of whatever is called `name`, and returns the exit code. */
+/** Prints the description of whatever is called `name`. Throws a Failure if nothing is. */
 export async function describe(
   args: CommandLine,
   io: Io,
@@ -36,7 +36,7 @@ export async function describe(
   const descriptions: Description[] = [];
   const host = hostDescription(name, answers);
   if (host !== null) descriptions.push(host);
-  // A host can share its name with a lock, including a service's lock. Then we describe both.
+  // A lock or service may have the same name as a host. In that case, we describe both.
   const isLock = name !== LEADER_LOCK && answers.locks.some((lock) => lock.name === name);
   if (host === null || isLock) descriptions.push(await workDescription(args, io, name, answers));
 
