@@ -1,11 +1,10 @@
-// Remembers when each problem began and ended, so that an alert can say how long it lasted.
-// Otherwise the message after a night without a network would read like the one after a five-second
-// failover.
+// Remembers when each problem began and ended, so that an alert can say whether it lasted five
+// seconds or all night.
 //
-// An *episode* is the history of one problem or incident (problems/incidents.ts). It is *untold*
-// while no message has mentioned it. We normally keep it until a message has listed it as over, in
-// a line that begins with "Earlier". That way, it survives a mail outage. We learn what the last
-// message said from its *receipt* (receipts.ts).
+// An *episode* is the history of one problem or one brief incident, such as a crash
+// (problems/incidents.ts). It is *untold* until an alert message mentions it. We normally keep it
+// until a message has listed it as over, under "Earlier", so it survives a mail outage. The last
+// message's *receipt* (receipts.ts) tells us what that message listed.
 
 import type { HostProblemJson } from '../../api-types.ts';
 import { kindOf } from '../problems/problem-kinds.ts';
@@ -15,16 +14,18 @@ import { type Exchange, KEYS_MAX, type Receipt } from './receipts.ts';
 /** Another host may have noticed and reported an incident this long before we noticed it. */
 const POLL_SKEW_MS = 10_000;
 /**
- * A problem that returns within this time counts as continuous, because the agent that reports it
- * may just have restarted.
+ * A problem that returns within this time counts as continuous. The agent that reports it may just
+ * have restarted.
  */
 const BREAK_MS = 60_000;
 /**
- * How long we keep an episode that has ended, if a message has listed it as open but none has given
- * its duration. That happens when a host that doesn't know the times announces the end.
+ * How long we keep a `listed` episode after it ends, waiting for a message to report its duration.
+ * That message might never come: the host that announces the end may not know the times.
  */
 const LISTED_RETENTION_MS = 5 * 60_000;
-/** The most episodes that we keep: as many open and earlier ones as a receipt can name. */
+/**
+ * The most episodes that we keep. A receipt can name KEYS_MAX open ones and KEYS_MAX ended ones.
+ */
 const EPISODES_MAX = 2 * KEYS_MAX;
 
 /** What one poll has seen of a problem. */
@@ -34,7 +35,7 @@ interface Sighting extends Omit<DatedProblem, 'isRecurring'> {
   readonly hadMajority: boolean;
   /** Whether this is or began as an incident, as when a service crashes and then stays down. */
   readonly isIncident: boolean;
-  /** Whether we have since learned the cause, so that this wording replaces the earlier one. */
+  /** Whether we have since learned the cause, so this message text replaces the earlier one. */
   readonly isCorrection?: boolean;
 }
 
@@ -65,10 +66,7 @@ export class Episodes {
     return this.#byKey.size;
   }
 
-  /**
-   * Records what a poll has found, and forgets the episodes that need no further mention. `current`
-   * has the current problems by key.
-   */
+  /** Records what a poll has found, and forgets the episodes that need no further mention. */
   update(
     situation: Situation,
     current: ReadonlyMap<string, HostProblemJson>,
@@ -86,7 +84,7 @@ export class Episodes {
   #recordIncidents({ incidents, hasMajority }: Situation): void {
     for (const { occurrence, ...incident } of incidents) {
       const key = keyOf(incident.problem);
-      // Each occurrence has its own id, so that a message about one doesn't count for the next.
+      // Each occurrence has its own id, so a message about one crash doesn't cover the next.
       const id = shortHash(key + occurrence);
       this.#record(key, { ...incident, id, hadMajority: hasMajority, isIncident: true });
     }
@@ -113,7 +111,10 @@ export class Episodes {
     this.#byKey.set(key, withSighting(known, sighting));
   }
 
-  /** Returns the untold episodes that deserve a message, and that we last saw before `beforeMs`. */
+  /**
+   * Returns the untold episodes last seen before `beforeMs`, except footnotes, which cause no
+   * alert.
+   */
   untold(beforeMs: number): Episode[] {
     return [...this.#byKey.values()].filter(
       ({ problem, untilMs, status }) =>
@@ -121,10 +122,7 @@ export class Episodes {
     );
   }
 
-  /**
-   * Returns since when this problem has gone on without a break, or null if it has no episode or is
-   * over.
-   */
+  /** Returns when this problem began or last came back, or null if it is unknown or over. */
   unbrokenSince(key: string, nowMs: number): number | null {
     const episode = this.#byKey.get(key);
     if (episode === undefined || nowMs - episode.untilMs > BREAK_MS) return null;
@@ -138,7 +136,7 @@ export class Episodes {
     return { ...episode, problem };
   }
 
-  /** Returns the episodes that are no longer open, up to as many as a receipt has room for. */
+  /** Returns up to KEYS_MAX episodes that are no longer open. */
   ended(openKeys: ReadonlySet<string>): Episode[] {
     return [...this.#byKey]
       .filter(([key]) => !openKeys.has(key))
@@ -158,7 +156,7 @@ function sightingNow(key: string, problem: HostProblemJson, situation: Situation
   };
 }
 
-/** Returns an episode's status in view of the `last` message, or `forgotten` if we can drop it. */
+/** Returns an episode's status after the last message, or `forgotten` if we can drop it. */
 function nextStatus(
   key: string,
   episode: Episode,
@@ -168,21 +166,23 @@ function nextStatus(
   if (last !== null && hasReportedEnd(last, episode)) return 'forgotten';
 
   const isListed = episode.status === 'listed';
-  // We have lost the majority, so we can no longer see the problem and won't learn when it ends.
+  // Once we have lost the majority, we can't see the problem and won't learn when it ends.
   if (isListed && episode.hadMajority && !hasMajority) return 'forgotten';
   if (last?.open.includes(key)) return 'listed';
   if (isListed && nowMs - episode.untilMs > LISTED_RETENTION_MS) return 'forgotten';
   return episode.status;
 }
 
-/** Returns whether the message had this episode under "Earlier", and it hasn't come back since. */
+/**
+ * Returns whether the receipt lists this episode as over, and the problem hasn't returned since.
+ */
 function hasReportedEnd(message: Receipt, episode: Episode): boolean {
   return message.earlier.includes(episode.id) && message.sentAtMs >= episode.untilMs - POLL_SKEW_MS;
 }
 
 /**
- * Returns the episode that a new sighting begins, resumes or extends. The result is `untold`, until
- * `nextStatus` finds the problem in the last message.
+ * Adds a sighting to an episode, or begins a new episode. The status is reset to `untold`.
+ * `nextStatus` changes it to `listed` if the last message has the problem as open.
  */
 function withSighting(before: Episode | undefined, next: Sighting): Episode {
   const begun: Episode = {
@@ -197,7 +197,7 @@ function withSighting(before: Episode | undefined, next: Sighting): Episode {
   const isAfterBreak = next.sinceMs - before.untilMs > BREAK_MS;
   if (isAfterBreak) return { ...begun, sinceMs, isRecurring: true };
 
-  // Keep the first wording, which has the cause. A later one may only say that the service is
+  // Keep the first text, which gives the cause. A later one may only say that the service is
   // starting.
   const keepsWording = before.id === next.id && !next.isCorrection;
   return {

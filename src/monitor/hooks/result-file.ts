@@ -1,8 +1,8 @@
 // Keeps the result of each alert hook's last run in the state directory. A voter sends test
-// messages until a hook has worked (alerts.ts). Without this file, it would start over after every
+// messages until a hook has worked (alerts.ts). Without this file, it would test again after every
 // restart, and a rolling restart would fill the operator's inbox.
 //
-// We ignore errors in reading and writing the file, because a lost result only costs one more test.
+// We ignore read and write errors, because a lost result only costs one more test.
 
 import { readFileSync, statSync } from 'node:fs';
 import { utimes } from 'node:fs/promises';
@@ -11,12 +11,12 @@ import { replaceDurably, SYSTEM_FILES } from '../../agent/state/store.ts';
 import { type Checked, list, object, orNull, text } from '../../base/schema.ts';
 import { parseSentence } from '../problems/peer-reports.ts';
 
-/** The contents of the file. `hook` is a hash of the command, which may contain a secret. */
+/** Validates the file. `hook` is only a hash of the command, since commands may contain secrets. */
 const parseResults = list(object({ hook: text(8), failure: orNull(parseSentence) }), 1000);
 export type Results = Checked<typeof parseResults>;
 
 export class ResultFile {
-  /** The results that the previous agent saved, and how old the file was when we started. */
+  /** The results saved before this agent started, and the file's age at startup. */
   readonly atStartup: { readonly results: Results; readonly ageMs: number } = {
     results: [],
     ageMs: 0,
@@ -45,9 +45,7 @@ export class ResultFile {
     this.#write((path) => utimes(path, new Date(), new Date()));
   }
 
-  /**
-   * Queues a write. Writes run one at a time, so that a hung disk can't take all Node's threads.
-   */
+  /** Runs writes one at a time, so that a hung disk can't block Node's whole thread pool. */
   #write(action: (path: string) => Promise<void>): void {
     const path = this.#path;
     if (path !== null) this.#writing = this.#writing.then(() => action(path)).catch(() => {});

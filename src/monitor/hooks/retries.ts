@@ -1,9 +1,11 @@
 // The exponential backoff for an alert whose command has failed.
 //
-// A command may send the email, and then fail to reach the chat. If we retried at a fixed rate, it
-// would send thousands of emails a day. So the backoff doubles with each failure. It also doubles
-// with each host ahead of us in the sending order. The hosts' rates then add up as 1 + 1/2 + 1/4
-// and so on, so a whole fleet retries less than twice as often as its first host.
+// A failing command may still deliver something, such as the email but not the chat message.
+// Retries at a fixed rate would then send thousands of emails a day. So the backoff doubles with
+// each failure, up to a limit.
+//
+// It also doubles for each host ahead of us in the sending order (receipts.ts). The hosts' retry
+// rates are then 1, 1/2, 1/4 and so on, and their sum is less than twice the first host's rate.
 
 const BACKOFF_MS = { first: 30_000, max: 15 * 60_000 };
 

@@ -47,8 +47,8 @@ function numberInProc(file: string, pattern: RegExp): number | undefined {
 }
 
 /**
- * Returns the result of `read`, or undefined if it throws. Reading /proc can fail because only
- * Linux has it, or because we have run out of file descriptors.
+ * Returns the result of `read`, or undefined if it throws. Reading /proc fails on systems other
+ * than Linux, and when we run out of file descriptors.
  */
 function ifAvailable<T>(read: () => T): T | undefined {
   try {

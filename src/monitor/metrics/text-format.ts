@@ -1,5 +1,5 @@
-// Builds metrics, and writes them in Prometheus's text format. A *family* is one metric: its name,
-// type and help text, and its *samples*, each of which is a value with labels.
+// Builds metrics, and writes them in Prometheus's text format. A *sample* is one value with its
+// labels. A *family* is one metric: its name, type, help text and samples.
 
 import type { Histogram } from '../../base/histogram.ts';
 
@@ -18,10 +18,7 @@ export interface Family {
   readonly samples: readonly Sample[];
 }
 
-/**
- * What a metric currently reads: a list of samples with labels, a single value without labels, or
- * undefined if the metric doesn't apply.
- */
+/** A metric's current samples, or one value without labels, or undefined to omit the metric. */
 type Reading = readonly Sample[] | number | boolean | undefined;
 
 export function gauge(name: string, help: string, reading: Reading): Family {
@@ -32,10 +29,6 @@ export function counter(name: `${string}_total`, help: string, reading: Reading)
   return { name, type: 'counter', help, samples: samplesIn(reading) };
 }
 
-/**
- * Returns a histogram's family, with a sample for each bucket, one for the sum and one for the
- * count.
- */
 export function histogram(
   name: string,
   help: string,

@@ -13,8 +13,8 @@ import { formatNames } from './timeline.ts';
 const SUBJECTS_MAX = 3;
 
 /**
- * Returns one line for each group of similar problems, most important first. `self` is this host's
- * name, which we omit from lines that concern no other host.
+ * Returns one line for each group of similar problems, most important first. Lines that only
+ * concern this host (`ownName`) don't name it.
  */
 export function groupProblems(
   problems: readonly HostProblemJson[],
@@ -24,16 +24,15 @@ export function groupProblems(
 }
 
 /**
- * Splits the problems into groups that each get one line, most important first. There is a group
- * for each code and subject, unless a code has more than `subjectsMax` subjects, in which case all
- * of its problems form one group.
+ * Groups the problems by code and subject, most important first. If a code has more than
+ * `subjectsMax` subjects, all of its problems form one group.
  */
 export function groupByCodeAndSubject<Problem extends HostProblemJson>(
   problems: readonly Problem[],
   subjectsMax: number,
 ): Problem[][] {
-  // Problems whose kind has a rank (0 or 1) come first, such as work that isn't running.
-  // Cluster-wide problems come next, and then those of single hosts.
+  // The order is: likely causes (rank 0), affected work (rank 1), other cluster-wide problems, and
+  // other problems of single hosts.
   const rankOf = (problem: HostProblemJson) => kindOf(problem).rank ?? (problem.host ? 3 : 2);
   const sorted = problems.toSorted((a, b) => rankOf(a) - rankOf(b));
   return [...new Set(sorted.map(({ code }) => code))].flatMap((code) => {
@@ -46,10 +45,10 @@ export function groupByCodeAndSubject<Problem extends HostProblemJson>(
 
 /**
  * Returns the line for a group, using the message and hint of its first problem. The line begins
- * with the hosts that report this message, unless the problem is cluster-wide or the group only
- * concerns `self`.
+ * with the hosts that report this message. It omits them if the problem is cluster-wide, or if the
+ * group only concerns this host.
  *
- * Hosts with a different message are only said to have similar problems. For example, "A and B: the
+ * Hosts with a different message go at the end, as "similar problems on B". Writing "A and B: the
  * clock is 5 s off" would be false if B's clock were 90 s off.
  */
 export function summarizeGroup(

@@ -1,6 +1,6 @@
-// Builds the "All is well" message, which also mentions what an operator has *set aside*: stopped
-// services and locks, and drained hosts. A broken service no longer counts as a problem once it is
-// stopped, so a bare "All is well" could hide an outage.
+// Builds the "All is well" message. It also mentions what an operator has *set aside*: stopped
+// services and locks, and drained hosts. Once a broken service is stopped, it no longer counts as a
+// problem, so a bare "All is well" could hide an outage.
 
 import type { NodeView } from '../../quorum/index.ts';
 import { formatNames } from './timeline.ts';
@@ -10,7 +10,7 @@ import { formatNames } from './timeline.ts';
  * stopped or drained.
  */
 export function setAsideText(view: Pick<NodeView, 'entries'>): string {
-  // A `stopped` entry that has a value marks a removed service, which we don't mention.
+  // A removed service also has a `stopped` entry, but with a value. We leave those out.
   const stopped = view.entries('stopped').filter(({ value }) => value === '');
   return Object.entries({ stopped, drained: view.entries('drained') })
     .filter(([, entries]) => entries.length > 0)

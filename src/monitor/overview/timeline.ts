@@ -1,10 +1,10 @@
-// Condenses the event log into a short history for the web page. This file also has `formatNames`,
-// which the rest of the monitor uses to abbreviate lists of names.
+// Condenses the event log into a short history for the web page. Also has `formatNames`, which
+// abbreviates lists of names for the rest of the monitor.
 //
 // The *subject* of an event is the host or lock that it is about. Events that differ only in their
 // subject share one line, such as "h3 took over s2 … s6 from h1". An event can also *supersede*
-// earlier lines, which removes its subject from them. For example, once host A has failed, the line
-// that called A suspect no longer mentions it.
+// earlier lines: its subject is removed from them. For example, once host A has failed, we remove A
+// from the line that called it suspect.
 
 import { type LoggedEvent, runOf } from '../../agent/index.ts';
 import { type EventTypeJson, isInternalLock, type ToneJson } from '../../api-types.ts';
@@ -12,12 +12,9 @@ import { listOf } from '../../base/pure/text.ts';
 import { eventType, subjectOf } from '../../event-types.ts';
 import type { IncidentJson } from '../monitor-types.ts';
 
-/** An event joins a line that says the same thing if that line began at most this long before. */
+/** How long after a line's first event similar events may still join it. */
 const GROUP_WINDOW_MS = 10_000;
-/**
- * A line is *recent* for this long after its first event. Later events mostly supersede recent
- * lines (SUPERSEDES), and a recent line can make an event redundant (OMITTED_AFTER).
- */
+/** A line is *recent* for this long after its first event (see SUPERSEDES and OMITTED_AFTER). */
 const RECENT_WINDOW_MS = 60_000;
 const LINES_MAX = 60;
 /** How many names or ranges `formatNames` shows before "and N more". */
@@ -35,8 +32,8 @@ export function compareNames(a: string, b: string): number {
 let collator: Intl.Collator | undefined;
 
 /**
- * The type of a line's events, or one of two types of our own. `failover` is the takeover of a lock
- * whose holder had lost it, and `restart` is a restart of this agent.
+ * The type of a line. Besides the event types, `failover` is the takeover of a lost lock, and
+ * `restart` is a restart of this agent.
  */
 type LineType = EventTypeJson | 'failover' | 'restart';
 
@@ -51,8 +48,8 @@ interface SupersededTypes {
 const JOB_RESULTS = ['job-done', 'job-failed'] as const;
 
 /**
- * For each type of event, the earlier lines that it supersedes. Nothing supersedes a `failover`.
- * Otherwise, two failovers of a lock within a minute would look like one.
+ * For each type of event, the earlier lines that it supersedes. Nothing supersedes a `failover`, or
+ * two failovers of a lock within a minute would look like one.
  */
 const SUPERSEDES: Readonly<Partial<Record<EventTypeJson, SupersededTypes>>> = {
   'lock-acquired': {
@@ -70,8 +67,8 @@ const SUPERSEDES: Readonly<Partial<Record<EventTypeJson, SupersededTypes>>> = {
 };
 
 /**
- * For each type of event, the types of line that make it redundant. The event gets no line of its
- * own if a recent line of such a type has the same subject.
+ * For each type of event, the types of line that make it redundant. Such a line must be recent and
+ * have the same subject. The event then gets no line.
  */
 const OMITTED_AFTER: Readonly<Partial<Record<EventTypeJson, readonly LineType[]>>> = {
   // If an operator just stopped the lock, or its job just ended, that line says enough.
@@ -118,13 +115,13 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
   const timeline = new Timeline();
   for (const [i, event] of events.entries()) {
     const atMs = Date.parse(event.occurredAt);
-    // A crash logs no event, so we detect a restart from the event ids, which say in which run of
-    // the agent each event was logged.
+    // A crash logs no event, so we detect restarts from the event ids. Each id names the run of the
+    // agent that logged it.
     const isAfterRestart = i > 0 && runOf(event.id) !== runOf(events[i - 1]!.id);
     if (isAfterRestart) timeline.add(RESTART, '', atMs);
 
     const { tone } = eventType(event.type);
-    // Types of events without a tone aren't meant for the web page.
+    // Event types without a tone (a color) aren't meant for the web page.
     if (tone === null || isInternalLock(event.lock ?? '')) continue;
     const subject = subjectOf(event);
     // Look at the earlier lines before this event supersedes them.
@@ -136,8 +133,8 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
 }
 
 /**
- * Returns what to say about an event, given the types of the `recent` lines about the same subject.
- * Returns null if those lines already say enough.
+ * Returns what to say about an event, or null if recent lines already say enough. `recentTypes` has
+ * the types of the recent lines about the event's subject.
  */
 function statementFor(
   event: LoggedEvent,
@@ -150,8 +147,7 @@ function statementFor(
   const suffix = event.isLate ? ' while this host was away' : '';
   const text = (subjects: string, isPlural: boolean): string =>
     eventType(type).text(subjects, { ...event, isPlural }) + suffix;
-  // `previousHolder` defaults to the new holder, so a lock with no known previous holder doesn't
-  // count as taken over.
+  // An unknown `previousHolder` defaults to the new holder, and so doesn't count as a takeover.
   const isTakeover = type === 'lock-acquired' && previousHolder !== member;
   if (!isTakeover) return { type, tone, text, unheldMs: 0 };
   return {
@@ -191,8 +187,8 @@ class Timeline {
   }
 
   /**
-   * Adds the subject to a line that says the same and began within GROUP_WINDOW_MS. If there is no
-   * such line, begins a new one.
+   * Adds the subject to a line with the same type and text from the last GROUP_WINDOW_MS, or else
+   * begins a new line.
    */
   add(statement: Statement, subject: string, atMs: number): void {
     const template = statement.text('…', false);

@@ -1,4 +1,4 @@
-// DOM helpers for the agent's web page and the simulator's (scripts/simulator-page).
+// DOM helpers for two web pages: the agent's, and the simulator's (scripts/simulator-page).
 
 /** Finds an element that the page is known to have. */
 export function select<T extends Element = HTMLElement>(

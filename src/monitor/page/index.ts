@@ -1,6 +1,6 @@
 // Assembles the web page into one HTML file, with its style and script inlined. The
-// Content-Security-Policy allows that style and script by their hashes, and requests to the agent
-// that served the page. It forbids loading anything else.
+// Content-Security-Policy allows only that style and script (by their hashes), and requests to the
+// agent that served the page.
 
 import { createHash } from 'node:crypto';
 
@@ -10,10 +10,7 @@ export interface PageSources {
   readonly js: string;
 }
 
-/**
- * The page's sources. scripts/page.mjs compiles them, and the build or Vitest injects them as this
- * global.
- */
+/** The page's sources, compiled by scripts/page.mjs. The build or Vitest injects this global. */
 declare const PAGE: PageSources;
 
 export interface Page {
