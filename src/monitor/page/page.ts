@@ -3,13 +3,11 @@
 //
 // - The overview (GET /v1/overview) has the headline, the problems, the *work* (services and locks)
 //   and the timeline. We fetch it every two seconds.
-// - The member list (GET /v1/members) has every host, with numbers that change quickly. One is
-//   *phi*, which measures how overdue a host's heartbeats are. We usually fetch this list more
-//   often.
+// - The member list (GET /v1/members) has every host, with numbers that change quickly, such as
+//   *phi* (how overdue its heartbeats are). We usually fetch this list more often.
 //
-// Up to TILES_MAX hosts are drawn as *tiles*, buttons that open a host's details. A cluster with at
-// least FLEET_HOSTS_MIN hosts is a *fleet*. It also gets a search box, and a dot for each host,
-// grouped by zone.
+// Hosts are drawn as *tiles*, buttons that open a host's details. A larger cluster, a *fleet*, also
+// gets a search box and a dot for each host, grouped by zone.
 //
 // Names and messages originate on the network, so we only ever insert them as text, never as HTML.
 
@@ -29,7 +27,7 @@ const STALE_MS = 4000;
 /** With fewer hosts than this, the tiles are enough, so we hide the search box and the zones. */
 const FLEET_HOSTS_MIN = 12;
 const TILES_MAX = 60;
-/** The order in which we count the hosts' states, and in which we pick hosts for the tiles. */
+/** The order of the states, both in the counts and when we pick hosts for the tiles. */
 const WORST_FIRST: readonly HostJson['shown'][] = [
   'fenced',
   'failed',
@@ -38,7 +36,7 @@ const WORST_FIRST: readonly HostJson['shown'][] = [
   'stopped',
   'left',
 ];
-/** If there are more services and locks than this, those that run normally get one row per host. */
+/** A longer table of work is collapsed (see `showWork`). */
 const WORK_ROWS_MAX = 12;
 const PROBLEMS_MAX = 8;
 /** How many names a long list shows before "and N more". */
@@ -111,8 +109,8 @@ function showHeader(): void {
   const headline = byId('headline');
   byId('head').className = memberList.isCutOff ? 'alarm' : tone;
   document.body.classList.toggle('old', isStale);
-  // Screen readers should announce the outage once. So after its first second, we stop them from
-  // announcing the headline, whose duration keeps changing.
+  // Screen readers should announce the outage only once, but the duration in the headline keeps
+  // changing. So we mute it after a second.
   headline.ariaLive = ageMs > STALE_MS + 1000 ? 'off' : 'polite';
   setText(select('h1', headline), title);
   setText(select('p', headline), summary);
@@ -146,8 +144,7 @@ function showVoters({ id: self, clusterState }: StatusJson): void {
   const voters = (clusterState?.voters ?? []).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const items = voters.map(({ id, name, ackAgeMs }) => {
     const isAnswering = id === self || (ackAgeMs !== null && ackAgeMs < STALE_MS);
-    // If the agent hasn't heard from a voter since it started, it may not know the voter's name,
-    // and reports its id instead.
+    // The agent reports a voter's id as its name until it has learned the real name.
     const shown = name === id ? `${id.slice(0, 8)}…` : name;
     return make(
       'li',
@@ -217,7 +214,7 @@ function tableRow(state: WorkJson['state'], cells: readonly string[]): HTMLEleme
   return make('tr', state, ...cells.map((text) => make('td', '', text)));
 }
 
-/** Returns the text for the column "Could take over", which is empty if we don't know the hosts. */
+/** Returns the text for the column "Could take over". `hosts` is null if unknown. */
 function successorsText(hosts: WorkJson['next']): string {
   if (hosts === null) return '';
   if (hosts.length > 3) return `${hosts.length} hosts`;
@@ -252,8 +249,8 @@ function hostCountText(hosts: readonly HostJson[]): string {
 }
 
 /**
- * Returns every host of the member list, with the overview's details if the overview includes that
- * host. The heartbeat counter, phi and load come from the member list, which we poll more often.
+ * Returns every host of the member list, with the overview's details where it has any. The
+ * heartbeat counter, phi and load always come from the member list, which is usually fresher.
  */
 function allHosts({ hosts }: OverviewJson): HostJson[] {
   const details = new Map(hosts.map((host) => [host.id, host]));
@@ -288,7 +285,7 @@ function searchHosts(hosts: readonly HostJson[], query: string): HostJson[] {
   });
 }
 
-/** Orders hosts for the tiles: voters first, then by worst state, and then unstable hosts first. */
+/** Orders hosts for the tiles: voters first, then worse states, then unstable hosts. */
 function byRelevance(a: HostJson, b: HostJson): number {
   return (
     Number(b.isVoter) - Number(a.isVoter) ||
@@ -358,7 +355,7 @@ function showHosts(overview: OverviewJson | null): void {
   for (const button of buttons) button.tabIndex = button === current ? 0 : -1;
 }
 
-/** Creates an empty tile for the host with this id. `updateTile` finds its lines by their class. */
+/** Creates an empty tile. `updateTile` finds its lines by their CSS class. */
 function createTile(id: string): HTMLElement {
   const lines = ['state', 'address', 'loads', 'runs', 'badge', 'tags', 'heartbeat'].map((line) =>
     make('span', line),
@@ -427,9 +424,7 @@ function createGauge(label: string): HTMLElement {
   );
 }
 
-/**
- * Shows `value` in a gauge whose bar is full at `fullScale`. Hides the gauge if `value` is null.
- */
+/** Shows `value` in a gauge whose bar is full at `fullScale`. Null hides the gauge. */
 function showGauge(
   element: HTMLElement,
   value: number | null,
@@ -447,7 +442,7 @@ function knowsVoters({ state }: StatusJson): boolean {
   return state !== 'gossip-only';
 }
 
-/** Answers whether the host is a voter, or returns an empty string if the agent can't know. */
+/** Returns the dialog's "Voter" text, or an empty string if the agent can't know. */
 function votesText({ isVoter, isWitness, isGossipOnly }: HostJson, status: StatusJson): string {
   if (isGossipOnly) return 'no, it only gossips';
   if (!knowsVoters(status)) return '';
@@ -510,7 +505,7 @@ function moveAmongHosts(event: KeyboardEvent): void {
   next.focus();
 }
 
-/** Shows the timeline, with a heading above the lines of each day other than today. */
+/** Shows the timeline, with a heading for each day other than today. */
 function showTimeline(timeline: readonly IncidentJson[]): void {
   const dayText = (at: Date) =>
     at.toLocaleDateString([], { weekday: 'long', month: 'long', day: 'numeric' });
@@ -544,15 +539,13 @@ async function refreshOverview(): Promise<void> {
   showHeader();
 }
 
-/**
- * Fetches the member list and redraws the hosts, unless the tab is hidden. Then schedules itself.
- */
+/** Keeps fetching the member list and redrawing the hosts, except while the tab is hidden. */
 async function pollMembers(): Promise<void> {
   if (!document.hidden) {
     const before = memberList;
     // On failure we keep the old list. The header already reports an agent that doesn't answer.
     memberList = await fetchJson<MembersJson>('/v1/members').catch(() => before);
-    // A new event has probably changed the overview, so we don't wait for its next poll.
+    // A new cluster event has probably changed the overview, so fetch that now.
     if (memberList.eventId !== before.eventId) refreshOverview();
     showHosts(overview);
   }

@@ -1,9 +1,9 @@
-// Turns the failing tag checks of gossip-only hosts into one problem of the cluster for each tag. A
-// tag such as `web=8080` can have a health check, and a host stops *offering* it while that fails.
+// Reports the failing tag checks of gossip-only hosts, as one problem for each tag. A tag such as
+// `web=8080` can have a health check, and a host stops *offering* the tag while that fails.
 //
 // Gossip-only hosts don't gossip their problems, because a thousand of them would flood everyone.
 // They only mark each failing tag in their gossiped values. If we ignored those marks, a bad
-// release could fail the check on every web server while the alert said that all is well.
+// release could break every web server without causing an alert.
 
 import { FAILING_TAG_PREFIX } from '../../agent/tags/host-tags.ts';
 import type { HostProblemJson } from '../../api-types.ts';
@@ -12,9 +12,9 @@ import type { Entry, Measurements, MemberRow, MonotonicMs, NodeView } from '../.
 import { formatNames } from '../overview/timeline.ts';
 
 /**
- * How long we allow an application to start. A failing check only counts after this long, unless
- * most of the tag's hosts are failing. Otherwise a rolling deploy, in which some application is
- * always starting, would look like one lasting problem.
+ * How long we allow an application to start. A check must fail for this long before it counts, or a
+ * rolling deploy would look like one lasting problem. If most of the tag's hosts are failing, we
+ * don't wait.
  *
  * We also ignore a host whose agent has run for less than this, because after a boot the agent is
  * up before the application.
@@ -53,7 +53,8 @@ function tagProblem(
   const message = `the check of the tag ${tag} is failing on ${formatNames(hosts)}`;
   const hint = `to see why, run this on ${hosts[0]}: quorate tag`;
   const problem = { host: null, subject: tag, hint };
-  // An outage has its own code, so it causes a new alert even if some hosts have failed for days.
+  // Losing the last host has its own code, so that it causes a new alert even if other hosts have
+  // been failing for days.
   return offerCount === 0
     ? { ...problem, code: 'tag-unavailable', message: `${message}, so no host offers it` }
     : { ...problem, code: 'tag-check-failing', message };
@@ -83,7 +84,7 @@ function isFailure({ key }: Entry): boolean {
   return key.startsWith(FAILING_TAG_PREFIX);
 }
 
-/** Returns how long a host's agent has been running, which its heartbeat counter measures. */
+/** Returns how long a host's agent has been running, judging by its heartbeat counter. */
 export function uptimeMsOf({ counter, ageMs }: Measurements): number {
   return COUNTER_TICK_MS * counter + ageMs;
 }

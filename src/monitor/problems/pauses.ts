@@ -1,8 +1,8 @@
 // Gossips this agent's pauses, so that every host can name them in `status` and in alerts. A
 // *pause* is a time in which the agent didn't get to run, for example during a VM snapshot.
 //
-// A pause isn't listed as a problem, because it is over by the time that anybody knows of it. If it
-// stayed on the list until the morning, it would page somebody and hold back the all-clear.
+// A pause is only a notice, not a problem. It is already over, so it shouldn't page anybody or keep
+// an alert open.
 
 import type { Clock } from '../../agent/driver-interfaces.ts';
 import { type GossipDependencies, JsonValues } from '../../agent/peers/gossiped-json.ts';
@@ -24,7 +24,7 @@ const PAUSE_KEYS = { longest: 'pause/longest', fence: 'pause/fence' };
 const SHOW_FOR_MS = 24 * 3_600_000;
 
 /**
- * Gossips the pause that has just ended, if it is our longest recent one or has caused a fence. A
+ * Gossips the pause that has just ended, if it is our longest in half a day or has fenced us. A
  * gossip-only agent doesn't share its pauses.
  */
 export function sharePause(
@@ -37,7 +37,7 @@ export function sharePause(
   const { ms, hasCausedFence } = pause;
   const values = new JsonValues(deps);
   const publish = (key: string): void => {
-    // Delete it first, because an unchanged value would keep its old time.
+    // Delete the key first, because an unchanged value would keep its old timestamp.
     values.publish({ [key]: null });
     values.publish({ [key]: `${Math.floor(ms)} ${view.timings.profile}` });
   };
@@ -48,7 +48,7 @@ export function sharePause(
   if (hasCausedFence) publish(PAUSE_KEYS.fence);
 }
 
-/** Returns one message that sums up the last day's pauses in the cluster, or an empty list. */
+/** Returns one notice that sums up the cluster's pauses in the last day, if there were any. */
 export function pauseNotices(view: NodeView, now: MonotonicMs): ProblemGroupJson[] {
   const [longest, ...others] = view
     .quorumMembers(now)
@@ -66,8 +66,8 @@ export function pauseNotices(view: NodeView, now: MonotonicMs): ProblemGroupJson
 }
 
 /**
- * Returns the length of the pause that made `host` lose its session, and with it its lease. `atMs`
- * is when we saw the session end. Returns null if the host has reported no such pause at that time.
+ * If a pause explains why `host` lost its lease, returns the length of that pause. `atMs` is when
+ * we learned of the loss.
  */
 export function fencingPauseMs(
   view: NodeView,
@@ -77,15 +77,15 @@ export function fencingPauseMs(
 ): number | null {
   const pause = readPause(view, host, PAUSE_KEYS.fence, now);
   if (pause === null) return null;
-  // We accept a session that ended during the pause or shortly after it. The voters end it during a
-  // long pause, so `afterEndMs` is negative. After a shorter pause, the host ends it itself.
+  // The lease must have been lost during the pause, or within `failMs` after it. The voters declare
+  // a host failed during a long pause. After a shorter one, the host gives up by itself.
   const afterEndMs = atMs - (now - pause.ageMs);
   return afterEndMs >= -pause.ms && afterEndMs <= view.timings.failMs ? pause.ms : null;
 }
 
 /**
- * Adds a pause to a failed job's problem as a possible cause, if the run was interrupted or timed
- * out, and its host has been paused since the run began.
+ * Adds a possible cause to the problem of an interrupted or timed-out job, if its host had a pause
+ * after the run began.
  */
 export function withPause(
   failedJob: HostProblemJson,
@@ -115,8 +115,8 @@ export function pauseHint(ms: number, { profile }: Timings): string {
     `no profile rides out more than ${wanMs / 1000} s, so look for snapshots, swapping or a ` +
     'CPU limit on that host, and drain it before a planned pause';
   if (profile === 'wan') return prevention;
-  // We mention the `wan` profile even if this pause is too long for it, because we only show the
-  // longest pause, and there may have been many shorter ones.
+  // We mention `wan` even if this pause is too long for it, because the host may have shorter
+  // pauses too.
   return ms <= wanMs
     ? `to ride out pauses of up to ${wanMs / 1000} s: quorate profile wan`
     : `${prevention}. For shorter pauses: quorate profile wan`;

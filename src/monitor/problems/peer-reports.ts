@@ -21,8 +21,8 @@ const PROBLEM_COUNT_MAX = 16;
 const SENTENCE_LENGTH_MAX = 600;
 
 /**
- * If only the wording of our problems has changed, we gossip them again at most this often.
- * Messages contain numbers that keep changing, such as "down for 6m".
+ * If only the wording of our problems has changed, we gossip them at most this often. Many messages
+ * keep changing, such as "down for 6m".
  */
 const REWORD_INTERVAL_MS = 55_000;
 
@@ -70,8 +70,9 @@ export class PeerReports {
 
   /** Returns the problems that other hosts have gossiped. */
   problems(): readonly (SharedProblem & { readonly host: string })[] {
-    // We drop the problems that a peer's new session has ended (`isEndedByJoining`). But while we
-    // are fenced, our knowledge of who has a session may be out of date.
+    // Some problems, such as `no-majority`, are outdated once their host has joined the cluster and
+    // has a session. We can't judge that while we are fenced, because our list of sessions may be
+    // old.
     const areSessionsCurrent = this.#deps.view().state !== 'fenced';
     return peersOf(this.#deps).flatMap(({ name, values, hasSession }) => {
       const problems = this.values.parse(values.entry(PROBLEMS_KEY), parseProblems) ?? [];

@@ -1,14 +1,14 @@
-// Reports all *unstable* hosts, which have found their own network to be bad
-// (membership/failure-detection/self-check.ts), as one problem of the cluster. When a rack's switch
-// is faulty, its hosts notice one after another, and must not cause an alert each.
+// Reports all *unstable* hosts as one problem. A host calls itself unstable when it finds that its
+// own network is bad (membership/failure-detection/self-check.ts). The hosts behind a faulty switch
+// notice one after another, and must not each cause an alert.
 
 import type { HostProblemJson } from '../../api-types.ts';
 import type { MemberRow, MonotonicMs, NodeView } from '../../quorum/index.ts';
 import { formatNames } from '../overview/timeline.ts';
 
 /**
- * An unstable host that is unreachable stays in the problem for this long, so that a flapping link
- * doesn't keep ending it. After a longer outage, the host is simply down.
+ * How long we keep reporting an unstable host that has become unreachable, so that the problem
+ * doesn't come and go with a flapping link. After that, the host is simply down.
  */
 const OUTAGE_MS_MAX = 60_000;
 

@@ -1,11 +1,11 @@
-// A cluster key and its short id. The id is what appears on the wire, in the cluster state and in
-// commands, and it reveals nothing about the key. The key itself never appears in a log or an API
-// response. The agent only writes it to key files and sends it to other members.
+// A cluster key and its short id. Packets, the cluster state and CLI commands refer to a key by its
+// id, which is not secret. The key itself never appears in a log or an API response. The agent only
+// writes it to key files and sends it to other members.
 
 import { createHmac, randomBytes } from 'node:crypto';
 import { KEY_BYTES, KeyDerivation } from './xaes.ts';
 
-/** The id that stands for "no key", as when the cluster has not chosen one yet. No key has it. */
+/** Stands for "no key", as when the cluster hasn't chosen one yet. No real key has this id. */
 export const NO_KEY = 0;
 export const KEY_ID_BYTES = 3;
 

@@ -1,16 +1,19 @@
 // The keyring holds every key that we accept. We encrypt with the first one. Having several lets a
 // cluster change its key without all hosts switching at the same instant.
 //
-// A new key arrives in one of two ways. In a rotation, a member generates the key and the agents
-// pass it to each other. Such a key is *shared*, and counts as *offered* until the cluster chooses
-// it. Or an operator copies the key to each host *by hand*, where it is *pending* until the switch.
+// A new key arrives in one of two ways:
+//
+// - In a rotation, a member generates it, and the agents *share* it with each other. The key is
+//   *offered* until the cluster chooses it.
+// - An operator copies it to each host *by hand*. The key is *pending* until the switch.
+//
 // Either way, the previous key is then *retired*: we accept it until it expires.
 //
-// The text format, used both in the state directory and for key files, has one line per key:
+// The text format, used in the state directory and in key files, has one line per key:
 //
 //   BASE64 since=2026-12-21T04:16:00.000Z drop=2026-12-22T04:16:00.000Z shared
 //
-// Keyrings are immutable, so every change returns a new one.
+// Keyrings are immutable.
 
 import { Key, keyIdText } from './cluster-key.ts';
 
@@ -114,9 +117,10 @@ export class Keyring {
   }
 
   /**
-   * Returns the keyring with `entry` added. If a key with that id is already there, an entry that
-   * was copied by hand replaces it, and a shared entry is ignored. A full keyring makes room by
-   * dropping the key that expires soonest. If none of its keys expires, the result is null.
+   * Returns the keyring with `entry` added, or null if there is no room.
+   *
+   * - If we already have the key, `entry` replaces it, unless `entry` is shared.
+   * - A full keyring drops the key that expires soonest, if any expires.
    */
   add(entry: KeyringEntry): Keyring | null {
     const existing = this.get(entry.id);
@@ -137,8 +141,8 @@ export class Keyring {
    * Returns a keyring that encrypts with the key `id`, and accepts the previous key for another
    * day. Nothing changes if we don't have that key.
    *
-   * Switching to a key that was copied by hand is how operators respond to a leak. In that case we
-   * stop sharing the previous key, and drop all other keys at once.
+   * Operators respond to a leak by switching to a key that they copied by hand. So if the new key
+   * isn't shared, we stop sharing the previous one, and drop all others at once.
    */
   use(id: number, nowMs: number): Keyring {
     const next = this.get(id);
@@ -182,7 +186,6 @@ export class Keyring {
     return this.all.slice(1).find(({ dropAtMs }) => dropAtMs === null);
   }
 
-  /** Returns the keyring without the keys that have expired. */
   withoutExpired(nowMs: number): Keyring {
     const unexpired = this.all.filter(
       (entry) => entry === this.first || entry.dropAtMs === null || entry.dropAtMs > nowMs,
