@@ -1,5 +1,5 @@
-// `quorate agent`: runs this host's agent. The agent's code is imported lazily, which keeps the
-// help fast.
+// `quorate agent`: runs this host's agent. We import the agent's code lazily, so that `--help`
+// stays fast.
 
 import type { Argv } from 'yargs';
 import type { Args } from '../cli/parse.ts';

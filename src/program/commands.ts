@@ -5,7 +5,7 @@ import type { CommandModule } from '../cli/parse.ts';
 /** Maps a command's name to the function that imports its module. */
 type Loaders = Readonly<Record<string, () => Promise<CommandModule>>>;
 
-/** The commands, under the headings and in the order in which `quorate --help` lists them. */
+/** The commands, grouped and ordered as in `quorate --help`. */
 export const COMMAND_GROUPS: Readonly<Record<string, Loaders>> = {
   'Membership: who is up?': {
     agent: () => import('./agent.ts'),

@@ -14,8 +14,8 @@ import { sectionsOf } from './help/sections.ts';
 type LoadCommands = (names: readonly string[]) => Promise<CommandModule[]>;
 
 /**
- * Returns the `help` command. It needs the list of all commands, but commands.ts imports this file,
- * so importing that one would be a cycle. We get the names and the loader as arguments instead.
+ * Returns the `help` command. The command names and their loader are arguments, because importing
+ * them from commands.ts would create an import cycle.
  */
 export function helpCommand(
   commands: readonly string[],
@@ -66,8 +66,8 @@ async function printHelp(
 }
 
 /**
- * Returns what the manual says about `word`. If the manual doesn't mention the word, it throws a
- * Failure that suggests a similar one.
+ * Returns what the manual says about `word`. If it says nothing, we throw a Failure that lists the
+ * pages and may suggest a similar word.
  */
 function explain(
   word: string,

@@ -1,17 +1,17 @@
 // Detects duplicates among one sender's packets. Packet numbers are timestamps rather than
-// consecutive integers, so the sliding bitmap of IPsec won't work. Instead we remember the 64
+// consecutive integers, so a sliding bitmap as in IPsec won't work. Instead we remember the 64
 // highest numbers, and reject any number that is among them or below them all.
 //
 // Only pass in the numbers of authenticated packets. Otherwise an attacker could fill the filter
 // with high numbers, and we would reject everything from the real sender.
 
 const REMEMBERED_COUNT = 64;
-/** How far a packet's number may lag behind its sender's highest, to allow for reordering. */
+/** How many microseconds a packet may lag behind its sender's newest, to allow for reordering. */
 export const REORDERING_US_MAX = 10_000_000;
 
 export class ReplayFilter {
   readonly #highest = new Float64Array(REMEMBERED_COUNT);
-  /** The index of the smallest number in `#highest`, which is the next to be replaced. */
+  /** The index of the smallest number in `#highestNumbers`, which we replace next. */
   #smallestIndex = 0;
 
   constructor(firstNumber: number) {
@@ -19,7 +19,7 @@ export class ReplayFilter {
     this.#highest.fill(firstNumber - REORDERING_US_MAX);
   }
 
-  /** Records a packet number, and returns false if it is a duplicate or too old to tell. */
+  /** Records a packet number and returns true, unless it is a duplicate or too old to tell. */
   accept(number: number): boolean {
     const highest = this.#highest;
     if (number <= highest[this.#smallestIndex]! || highest.includes(number)) return false;

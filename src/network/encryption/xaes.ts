@@ -1,9 +1,9 @@
 // XAES-256-GCM (https://c2sp.org/XAES-256-GCM), built on node:crypto.
 //
-// Plain AES-GCM has a 12-byte nonce, which leaves no room for both a random sender id and a packet
-// number when a whole cluster shares one key. XAES extends it to 24 bytes: the first half derives a
-// subkey, and the second half is the ordinary GCM nonce. As long as the first half stays the same,
-// the subkey can be cached, and the cost is that of plain AES-256-GCM.
+// A whole cluster shares one key, so a nonce needs both a random sender id and a packet number. The
+// 12-byte nonce of plain AES-GCM is too short for that. XAES has 24 bytes: the first half derives a
+// *GCM key*, and the second half is the ordinary GCM nonce. While the first half stays the same,
+// the GCM key can be cached, and XAES costs no more than plain GCM.
 
 import { type Cipher, createCipheriv, createDecipheriv } from 'node:crypto';
 
@@ -18,7 +18,7 @@ const GCM_OPTIONS = { authTagLength: TAG_BYTES } as const;
 export class KeyDerivation {
   /** AES-256 in ECB mode, for single blocks. */
   readonly #aes: Cipher;
-  /** The subkey K1 of CMAC. */
+  /** K1 in the specification. */
   readonly #subkey: Uint8Array;
 
   constructor(key: Uint8Array) {

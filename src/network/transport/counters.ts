@@ -1,6 +1,6 @@
 // Counts network traffic and socket errors. We count errors rather than throw them, because the
-// caller could do nothing about them. A counter's name consists of fixed words and OS error codes,
-// never of received bytes, so the maps can't grow without bound.
+// caller could do nothing about them. Counter names never contain received bytes, so the maps can't
+// grow without bound.
 
 import { errnoOf } from '../../base/errors.ts';
 
@@ -39,7 +39,7 @@ export class Counters {
     return this.#byName;
   }
 
-  /** The error counts for the metrics, whose labels must be known in advance and so omit codes. */
+  /** The error counts for the metrics. These omit OS error codes, since labels must be fixed. */
   get byReason(): ReadonlyMap<TransportErrorReason, number> {
     return this.#byReason;
   }

@@ -1,7 +1,8 @@
 // Validates member addresses in packets. We only accept canonical IP addresses with a port, so that
-// equal addresses are equal strings. We also reject multicast addresses and 255.255.255.255, with
-// which a malicious member could make us flood a network. A subnet's broadcast address passes,
-// because it looks like any other, but transport/udp.ts doesn't enable broadcasts.
+// equal addresses are equal strings.
+//
+// We reject multicast addresses and 255.255.255.255, or a malicious member could make us flood a
+// network. We can't recognize a subnet's broadcast address, but transport/udp.ts can't send to one.
 
 /** Matches multicast, broadcast, unspecified and IPv4-mapped addresses. */
 const UNSUITABLE =
@@ -15,7 +16,7 @@ const CACHE_SIZE_MAX = 2048;
 export function isMemberAddress(text: string): boolean {
   if (validAddresses.has(text)) return true;
   const [, host = '', port = ''] = /^([\d.]+|\[[\da-f:]+\]):([1-9]\d{0,4})$/.exec(text) ?? [];
-  // The URL parser normalizes IP addresses, so a host that survives it unchanged is canonical.
+  // The URL parser normalizes IP addresses, so `host` is canonical if it comes out unchanged.
   const url = `http://${host}`;
   const isCanonical = URL.canParse(url) && new URL(url).hostname === host;
   if (!isCanonical || Number(port) > 0xffff || UNSUITABLE.test(host)) return false;

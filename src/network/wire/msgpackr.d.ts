@@ -1,5 +1,5 @@
-// Gives msgpackr's two entry points their types. Its own declarations for them re-export from '.',
-// which an ES module can't resolve, so everything that we import would silently be `any`.
+// Declares types for msgpackr's two entry points. The package's own declarations re-export from
+// '.', which an ES module can't resolve, so our imports would silently be `any`.
 
 declare module 'msgpackr/pack' {
   export { Packr, RESET_BUFFER_MODE } from 'msgpackr';

@@ -1,13 +1,13 @@
-// Validates a *command*, which is a local request to the protocol (quorum/input.ts), by checking
-// that other agents could decode the messages that result from it.
+// Checks that other agents could decode the messages that result from a *command*, which is a local
+// request to the protocol (quorum/input.ts).
 //
-// Suppose host A, a voter, is asked to stop a lock with the invalid name "a b". A never decodes its
-// own proposal, so it accepts the change and writes it to disk. B and C can't read it and drop it.
-// Paxos now obliges A to propose that same value for this version again and again, so nothing else
-// is ever decided and failover stops. One bad API request would be enough to cause this.
+// Suppose voter A is asked to make a change that contains the invalid name "a b". A never decodes
+// its own proposal, so it accepts the change and writes it to disk. B and C can't read the
+// proposal, and drop it. Paxos now obliges A to propose the same change again and again. Nothing
+// else is ever decided, and failover stops. One bad API request would be enough to cause this.
 //
-// A second list of rules at the API would drift away from the decoder's. So we ask the decoder
-// itself: the command's data has to come back unchanged when we encode and decode it.
+// A second list of rules at the API would drift away from the decoder's. So we encode and decode
+// the command's data, and check that it comes back unchanged.
 
 import type { Refusal } from '../../base/pure/refusal.ts';
 import {
@@ -28,8 +28,8 @@ const DUMMY_HEADER = {
   stateVersion: 0,
 };
 /**
- * The agent adds a random offset of up to this much to the number of a lock request before sending
- * it (quorum/locks/own-locks.ts), so we test both ends of that range.
+ * A lock request's number is sent with a random offset of up to this much
+ * (quorum/locks/own-locks.ts). We test the smallest and the largest offset.
  */
 const REQUEST_OFFSET_MAX = 2 ** 32;
 
@@ -52,8 +52,8 @@ function lockOrEntryNameOf(command: Command): string | null {
 }
 
 /**
- * Builds a message that contains all the data of the command that could be sent to other hosts. The
- * message only serves as a test, and is never sent. Returns null if there is nothing to test.
+ * Builds a test message with the command's data that could reach other hosts. The message is never
+ * sent. Returns null if there is nothing to test.
  */
 function testMessageFor(command: Command): Message | null {
   switch (command.kind) {
@@ -90,8 +90,8 @@ function testMessageFor(command: Command): Message | null {
         hasBaseLease: false,
         ageMs: 0,
       };
-    // These commands only refer to things that the agent knows already, or carry data that stays on
-    // this host or that the membership layer validates.
+    // These commands need no test. Their data is already known to the agent, stays on this host, or
+    // is validated by the membership layer.
     case 'leave':
     case 'stop':
     case 'forget':
