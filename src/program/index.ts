@@ -1,4 +1,4 @@
-// The entry point of the command line: runs a command and returns its exit code.
+// The entry point of the command line. commands.ts lists the commands.
 
 import { internalErrorText } from '../cli/crash.ts';
 import { EXIT, failureOf } from '../cli/failure.ts';
@@ -27,7 +27,7 @@ export async function main(argv: readonly string[], plainIo: Io): Promise<number
   try {
     if (argv.every((word) => HELP_WORDS.includes(word))) {
       const { commandList } = await import('./help/command-list.ts');
-      // A bare `quorate` prints the list too, but as an error, in case a script forgot the command.
+      // A bare `quorate` is a usage error, because a script may have forgotten the command.
       (argv.length === 0 ? io.err : io.out).write(await commandList());
       return argv.length === 0 ? EXIT.usage : EXIT.done;
     }

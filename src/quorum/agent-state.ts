@@ -64,8 +64,8 @@ export class AgentStateMachine {
   }
 
   /**
-   * Enters `fencing` and records why. This is the first thing to do when a lease is over (R4). It
-   * bypasses `become`, because a crash can fence the agent in any state.
+   * Enters `fencing` and records why. Call it first when a lease is over (R4). It bypasses
+   * `become`, because a crash can fence the agent in any state.
    */
   beginFence(
     reason: FenceReason,
@@ -108,16 +108,16 @@ export class AgentStateMachine {
   }
 
   /**
-   * Whether our cluster state may be far behind, as it is after a fence or a start. The changes
-   * that we then learn of may have happened long ago.
+   * Whether our cluster state may be far behind, as after a fence or a start. If so, a change that
+   * is new to us may have happened long ago.
    */
   get isCatchingUp(): boolean {
     return this.#isFenced || this.is('joining');
   }
 
   /**
-   * When the agent began to leave the cluster for good, or null if it isn't leaving or has only its
-   * final messages left to send.
+   * When the agent began to leave the cluster for good. Null if it isn't leaving, and once it has
+   * reached the `final-messages` phase.
    */
   get leavingSince(): MonotonicMs | null {
     const { departure } = this;
@@ -126,8 +126,8 @@ export class AgentStateMachine {
   }
 
   /**
-   * Whether this agent is exiting because it has `stopped` or `left`, or null if neither. Its own
-   * cluster state may not show that yet.
+   * `stopped` or `left` if the agent is exiting for that reason, or else null. Our cluster state
+   * may not show the departure yet.
    */
   get departedAs(): DeparturePlan['kind'] | null {
     return this.isShuttingDown ? (this.departure?.plan.kind ?? null) : null;

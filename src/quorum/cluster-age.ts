@@ -1,13 +1,13 @@
 // Tracks how long our cluster has existed. For its first ten minutes a cluster is *young*, and from
-// then on it is *established* (R11 in RULES.md).
+// then on it is *established* (R11 in RULES.md). A young cluster erases itself when it meets an
+// older one, so we must never mistake an established cluster for a young one.
 //
-// A young cluster erases itself when it meets an older one, so we must never mistake an established
-// cluster for a young one. That rules out the simple ways to tell the age. The creation time in the
-// cluster's id came from another host's wall clock. A timer in memory would be reset by every
-// restart. And if the cluster state recorded the fact, a host that was down would miss it.
+// Each host counts the age itself, stores it on disk, and adopts any higher age from a member. The
+// wall clock only measures how long the agent was down. The simpler ways are unsafe:
 //
-// So each host counts for itself, keeps the count on its disk, and adopts any higher count that it
-// hears from a member. The wall clock only measures how long the agent was down.
+// - The creation time in the cluster's id came from another host's wall clock.
+// - A timer in memory would be reset by every restart.
+// - A host that was down would miss an "established" flag in the cluster state.
 
 import { CLOCK_RESOLUTION_MS } from '../base/pure/timings.ts';
 
@@ -25,7 +25,7 @@ export function isEstablished(ageMs: number): boolean {
 
 export class ClusterAge {
   #ageMs: number;
-  /** The Unix time at which we last advanced the age, or null if no process has done so yet. */
+  /** The Unix time at which the age was last advanced, or null if it never was. */
   #atWallMs: number | null;
   #lastStep: { readonly now: number; readonly bootMs: number } | null = null;
 
@@ -42,7 +42,7 @@ export class ClusterAge {
     return { ms: this.ms, atWallMs: Math.floor(this.#atWallMs ?? 0) };
   }
 
-  /** Adds the time since the last step, or on the first call, the time that the agent was down. */
+  /** Adds the time since the previous call. The first call adds the agent's downtime instead. */
   advance(now: number, bootMs: number, wallMs: number): void {
     if (isEstablished(this.#ageMs)) return;
     const last = this.#lastStep;
@@ -56,15 +56,15 @@ export class ClusterAge {
   }
 
   /**
-   * Returns how long the agent was down. If the wall clock has gone back, we can't tell, so we
-   * assume that the cluster has become established.
+   * Returns how long the agent was down. If the wall clock has gone back, we can't tell, and return
+   * enough to make the cluster established.
    */
   #downtimeMs(wallMs: number): number {
     const ms = wallMs - (this.#atWallMs ?? wallMs);
     return ms >= 0 ? ms : ESTABLISHED_MS;
   }
 
-  /** Adopts the age that another member has counted, if it is higher than ours. */
+  /** Raises our count to `ms`, an age that another member has reported. */
   raiseTo(ms: number): void {
     this.#ageMs = Math.max(this.#ageMs, ms);
   }

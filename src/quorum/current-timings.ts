@@ -1,10 +1,9 @@
-// The durations that this agent uses right now, which come from the cluster's timing *profile*,
-// such as `lan` (R1).
+// The durations that this agent uses right now. They come from the cluster's timing *profile*, such
+// as `lan` (R1 in RULES.md).
 //
-// A cluster can switch to a longer profile while it runs. Suppose voter B had copied T_fail at its
-// start. After the switch, host A would keep its lease for 9 s, but B would declare A failed after
-// 4.5 s. So components keep a reference to this one object, and read a duration each time that they
-// need it.
+// Don't copy a duration: read it from this object each time, because a running cluster can switch
+// to a longer profile. Host A might then keep its lease for 9 s, while voter B, with an old copy of
+// `failMs`, declares A failed after 4.5 s.
 
 import {
   isLongerProfile,
@@ -30,8 +29,8 @@ export class CurrentTimings implements Timings {
   }
 
   /**
-   * Adopts the profile that a live member gossips, if it is longer than ours. Otherwise a
-   * gossip-only host would suspect hosts that the voters still tolerate.
+   * Adopts the profile that a live member gossips, if it is longer than ours. Gossip-only hosts
+   * have no cluster state, and would otherwise suspect hosts too early.
    */
   adoptLongerProfile({ values, isLive }: Member): void {
     const memberProfile = values.get(PROFILE);
@@ -45,7 +44,7 @@ export class CurrentTimings implements Timings {
   }
 
   /**
-   * The profile that a voter should gossip. It is null for profiles up to `lan`, because the
+   * The profile that a voter should gossip. It is null for `lan` and shorter profiles, because the
    * failure detector treats those alike.
    */
   get profileToGossip(): ProfileName | null {

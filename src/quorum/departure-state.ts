@@ -1,11 +1,11 @@
-// The state of a *departure*, in which an agent either stops or leaves the cluster for good (R7).
-// It runs alongside the states in agent-state.ts, and has three phases:
+// The state of a *departure*: either a stop, or leaving the cluster for good (R7 in RULES.md). It
+// runs alongside the states in agent-state.ts, and has three phases:
 //
 //   workloads ──all are dead──▶ vote ──we may exit──▶ final-messages
 //
-// The agent stops its workloads, gives up its vote if it is leaving, and says goodbye.
-// lifecycle/departure.ts decides when the second phase is over. `quorate voters recover` (R11) has
-// no workloads and no vote to wait for, so it begins in the last phase.
+// The agent stops its workloads, gives up its vote if it is leaving, and tells the others.
+// lifecycle/departure.ts decides when the `vote` phase is over. `quorate voters recover` (R11) also
+// ends the agent with a departure, but skips the first two phases.
 
 import { assert } from '../base/pure/assert.ts';
 import type { MonotonicMs } from '../base/pure/monotonic.ts';
@@ -14,7 +14,7 @@ import type { ExitReason } from './effect.ts';
 /** What is known when a departure begins. */
 export interface DeparturePlan {
   readonly kind: 'left' | 'stopped';
-  /** Identifies the command to answer when we are done. Null if no command is waiting. */
+  /** Identifies the operator's command to answer when we are done, or null if there is none. */
   readonly ticket: number | null;
   readonly exit: ExitReason;
   readonly message: string;
@@ -39,7 +39,7 @@ export class Departure {
     return this.#phase;
   }
 
-  /** Whether this agent has had a vote to give up at some time during this departure. */
+  /** Whether we have had a vote to give up at any time during this departure. */
   get hadVote(): boolean {
     return this.#hadVote;
   }
@@ -54,7 +54,7 @@ export class Departure {
     this.#phase = 'vote';
   }
 
-  /** Call this once the voters have decided whatever they must before we exit. */
+  /** Call this once we no longer have to wait for a decision by the voters. */
   beginFinalMessages(): void {
     assert(this.#phase === 'vote', 'the final messages follow the vote phase');
     this.#phase = 'final-messages';

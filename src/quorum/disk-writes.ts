@@ -1,23 +1,23 @@
-// Holds messages back until the state that they depend on is on disk (R5).
+// Holds messages back until the state that they depend on is on disk (R5 in RULES.md). Otherwise a
+// voter could say "accepted", crash, and come back having forgotten that.
 //
-// A voter that says "accepted" and then crashes before the write has finished would come back
-// without that promise. So callers queue a *continuation*, a callback that runs once the current
-// state has been written. Only one write is in flight at a time. It starts at the end of a step,
-// and whatever changes in the meantime is batched into the next one.
+// Callers queue a *continuation*, a callback that runs once the current state has been written. A
+// write starts at the end of a step (step.ts), and only one is in flight at a time. Changes in the
+// meantime are batched into the next write.
 
 import type { Continuation, Step } from './step.ts';
 
-/** With this many continuations waiting, the disk is considered to be behind. It may be hung. */
+/** With this many continuations waiting, we consider the disk behind, or even hung. */
 const WAITING_MAX = 1000;
 
 export class DiskWrites {
   /**
-   * The number of writes, as stored on disk. Other voters remember it, so that they notice if our
-   * disk is restored from a backup (R6).
+   * How many writes we have made while allowed to vote, as stored on disk. Other voters remember
+   * it, so that they notice if our disk is restored from a backup (R6).
    */
   writeCount: number;
   #isCounting = false;
-  /** The next *ticket*, the id by which the driver reports that a write has finished. */
+  /** The next *ticket*, the id by which `onPersisted` recognizes a write. */
   #nextTicket = 1;
   /** The write in progress, and the continuations that run when it has finished. */
   #inFlight: {
@@ -33,8 +33,8 @@ export class DiskWrites {
   }
 
   /**
-   * Makes later writes raise `writeCount`. We only count while this process may vote. Otherwise a
-   * process on an old disk could reach the count that the others remember, and seem up to date.
+   * Makes later writes raise `writeCount`. Call it only once this process may vote. Otherwise a
+   * process on a restored disk could reach the count that the others remember, and seem up to date.
    */
   startCounting(): void {
     this.#isCounting = true;
@@ -44,9 +44,7 @@ export class DiskWrites {
     this.#isCounting = false;
   }
 
-  /**
-   * Makes the next write store a count of 0. Agents refuse to start from such a state directory.
-   */
+  /** Makes the next write store a count of 0, so that no agent starts from this state again. */
   markAbandoned(): void {
     this.writeCount = 0;
     this.stopCounting();
@@ -62,8 +60,8 @@ export class DiskWrites {
   }
 
   /**
-   * Queues this process's final write. Continuations that wait for earlier writes are dropped,
-   * because the final state may no longer contain what they depend on.
+   * Queues this process's final write. It drops all earlier continuations, because the final state
+   * may no longer contain what they depend on.
    */
   writeLast(continuation: Continuation): void {
     if (this.#inFlight !== null) this.#inFlight = { ...this.#inFlight, continuations: [] };
@@ -84,7 +82,7 @@ export class DiskWrites {
   onPersisted(ticket: number, step: Step): void {
     if (this.#inFlight?.ticket !== ticket) return;
     const { writeCount, continuations } = this.#inFlight;
-    // If `markAbandoned` was called during the write, the count has to stay at 0.
+    // If `markRetired` was called during the write, the count has to stay at 0.
     if (this.#isCounting) this.writeCount = Math.max(this.writeCount, writeCount);
     this.#inFlight = null;
     for (const continuation of continuations) continuation(step);

@@ -28,8 +28,8 @@ export async function runAlongside(
 }
 
 /**
- * Waits until the agent of a new cluster is quorate, so that the greeting can say so. That normally
- * takes one disk write. On a timeout, it returns without an error.
+ * Waits until the agent of a new cluster is quorate, which normally takes one disk write. On a
+ * timeout, it returns without an error.
  */
 export async function waitUntilQuorate({ handle }: Pick<RunningAgent, 'handle'>): Promise<void> {
   const isQuorate = (): boolean => handle.view.isQuorate(handle.nowMs(), handle.bootMs());
@@ -58,8 +58,8 @@ export function devGreeting(
   const { view } = handle;
   const quorum = view.quorum(handle.nowMs(), handle.bootMs());
   const command = commandAsTyped();
-  // The suggested commands need `--socket` if they wouldn't find this agent by default. That can
-  // happen even if the user chose no socket, because a second dev agent picks its own.
+  // Add `--socket` if the commands wouldn't find this agent by default. A second dev agent needs it
+  // even if the user chose no socket, because it picks its own.
   const option = isFoundByDefault(agent.socketPath, io.env, io.uid)
     ? ''
     : ` --socket ${shellWord(agent.socketPath)}`;
@@ -92,8 +92,8 @@ function nextName(name: string): string {
 }
 
 /**
- * Returns how to invoke quorate in the commands that we suggest. In a clone of the repository,
- * `quorate` is not on the PATH, so we use the script's path to make them work when pasted.
+ * Returns how to invoke quorate in suggested commands. In a clone of the repository, `quorate` is
+ * not on the PATH, so we return the script's path.
  */
 function commandAsTyped(): string {
   const script = process.argv[1] ?? '';

@@ -9,8 +9,8 @@ import { escapeText, type Io } from '../../cli/output.ts';
 
 /**
  * Starts a program that shares our stdin, stdout and stderr. `ended` resolves with the exit code
- * that a shell would report. If the program can't be started, we print an error that names the
- * quorate command `commandName`.
+ * that a shell would report. `subcommand`, such as `agent`, appears in the error that we print if
+ * the program can't be started.
  */
 export function startInForeground(
   commandName: string,

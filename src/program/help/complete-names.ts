@@ -6,7 +6,7 @@ import { escapeText, type Io } from '../../cli/output.ts';
 
 /**
  * The kind of name that each command takes, by argument position. `work` is a service or a lock,
- * and `any` is either that or a host.
+ * and `any` also allows a host.
  */
 const ARGUMENT_KINDS: Readonly<Record<string, readonly ('work' | 'host' | 'any')[]>> = {
   status: ['any'],
@@ -18,12 +18,12 @@ const ARGUMENT_KINDS: Readonly<Record<string, readonly ('work' | 'host' | 'any')
   leave: ['host'],
 };
 
-/** How long a Tab may wait for the agent. After that, we offer no names. */
+/** How long we wait for the agent. After that, we offer no names. */
 const ANSWER_TIMEOUT_MS = 1000;
 
 /**
- * Returns the names that could complete the word at the cursor. It takes the command and its
- * arguments, up to and including that word. If no agent answers, the list is empty.
+ * Returns the names that may appear at the cursor, or none if no agent answers. It takes the words
+ * after `quorate`, up to and including the one being completed.
  */
 export async function completeNames(
   [command = '', ...typed]: readonly string[],

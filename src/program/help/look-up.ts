@@ -1,15 +1,13 @@
-// Finds a word in the manual, for `quorate help WORD`. We look for the table entries that define
-// the word, or else the sections that have it as their title, or else the sections that mention it.
-// sections.ts explains sections and entries.
+// Finds a word in the manual, for `quorate help WORD`. We try three searches, in this order: table
+// rows that define the word (*entries*, see sections.ts), sections with that title, and sections
+// that mention it.
 //
 // We compare words by their *key*, a normalized form that ignores case and most punctuation.
 
 import { INDENT, renderEntry, renderPage, renderText } from './render-page.ts';
 import { cellsOf, type ManualEntry, type Section } from './sections.ts';
 
-/**
- * The most sections that we quote for a word that is only mentioned. They fill about one screen.
- */
+/** The most sections that `findMentions` quotes. They fill about one screen. */
 const MENTIONS_MAX = 6;
 
 /** Returns the text to print about `word`, or null if the manual doesn't have the word. */
@@ -43,17 +41,16 @@ function normalize(text: string): string {
 }
 
 /**
- * Returns the key of a name. It first drops a route's method, and any value, labels or arguments
- * after the name. So `GET /v1/locks` has the same key as `/v1/locks`, and `--join HOSTS` as `join`.
+ * Returns the key of a name, ignoring an HTTP method before it, and any value, labels or arguments
+ * after it. So `GET /v1/locks` has the same key as `/v1/locks`, and `--join HOSTS` as `join`.
  */
 function keyOf(name: string): string {
   return normalize(name.replace(/^[A-Z]+ (?=\/)|(?<=^--\S+) .*|[={(?].*/g, ''));
 }
 
 /**
- * Returns the keys to search for, best first: that of the word as it was typed, and then the forms
- * that the manual may have instead. These include the singular and the plural, a histogram's name
- * without its suffix, and the setting behind a variable such as `QUORATE_SOCKET`.
+ * Returns the keys to search for, best first. The word as typed is followed by variants: singular,
+ * plural, a histogram's name without its suffix, and `socket` for `QUORATE_SOCKET`.
  */
 function spellingsOf(word: string): string[] {
   const key = keyOf(word);
@@ -79,7 +76,10 @@ function findDefinitions(key: string, sections: readonly Section[]): string[] {
   );
 }
 
-/** Returns whether the entry has a name with this key, alone or after its kind ("exit code 2"). */
+/**
+ * Returns whether `key` matches one of the entry's names, alone ("2") or with its kind ("exit code
+ * 2").
+ */
 function defines({ kind, names }: ManualEntry, key: string): boolean {
   return names.some((name) => keyOf(name) === key || keyOf(`${kind} ${name}`) === key);
 }
@@ -92,13 +92,13 @@ function findTitledSections(key: string, sections: readonly Section[]): string[]
 }
 
 /**
- * Returns a heading and one quoted sentence for each of the best sections that mention the word.
- * Those with the word in their title come first, and then those with the most matching sentences.
+ * Returns a heading and one quoted sentence for each of the best sections that mention the word. A
+ * match in the title ranks first, then the number of matching sentences.
  */
 function findMentions(spellings: readonly string[], sections: readonly Section[]): string[] {
   const hasWord = (text: string): boolean => {
-    // We drop the targets of links. We then search both forms of a word such as `canLose`: split
-    // into "can lose", and joined as "canlose".
+    // Ignore the targets of links. For a word such as `canLose`, match both "can lose" and
+    // "canlose".
     const visible = text.replace(/\]\(.*?\)/g, '');
     const words = ` ${normalize(visible)} ${normalize(visible.toLowerCase())} `;
     return spellings.some((key) => words.includes(` ${key} `));
@@ -119,8 +119,8 @@ function findMentions(spellings: readonly string[], sections: readonly Section[]
 }
 
 /**
- * Splits a section into sentences. Each row of a table and each line of code counts as one. The
- * prose comes first, because it explains more, and the caller quotes the first match.
+ * Splits a section into sentences. Each table row and each line of code counts as one. Prose makes
+ * the better quote, so it comes first: the caller quotes the first match.
  */
 function sentencesOf({ markdown }: Section): string[] {
   const codeOrRow = /^```[\s\S]*?\n```$|^\|.*$/gm;

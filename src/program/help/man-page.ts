@@ -2,7 +2,7 @@
 
 import { VERSION } from '../../base/version.ts';
 
-/** Returns the man page's source. `manual` maps each topic to its page, whose title we list. */
+/** Returns the man page's source. `manual` maps each help topic to its Markdown. */
 export function manPage(
   commands: readonly (readonly [name: string, help: string])[],
   manual: ReadonlyMap<string, string>,
@@ -34,8 +34,8 @@ export function manPage(
 }
 
 /**
- * Escapes backslashes, and a leading dot or apostrophe, which would start a troff request. Some
- * viewers also turn a plain hyphen into a dash, or can't show an ellipsis.
+ * Escapes backslashes, and a leading dot or apostrophe, which would start a troff request. It also
+ * escapes hyphens and replaces ellipses, which some viewers garble.
  */
 function escapeTroff(text: string): string {
   return text

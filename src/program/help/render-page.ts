@@ -1,5 +1,6 @@
-// Adapts the manual's Markdown to a terminal, which can't follow links or wrap a table's cells.
-// A link becomes the command that opens its page, and a table of definitions becomes a list.
+// Adapts the manual's Markdown to a terminal, which can't follow links or wrap a table's cells. A
+// link to a page becomes a `quorate help` command, and a table of definitions (sections.ts) becomes
+// a list.
 
 import { wrapWords } from '../../cli/layout.ts';
 import { entriesOf, type ManualEntry } from './sections.ts';
@@ -12,12 +13,12 @@ const LINK_TO_WEB = /\[([^\]]+)\]\(https:[^)]+\)/g;
 const LIST_MARKER = /^(?:-|\d+\.) /;
 /** A paragraph, a list item or a table: consecutive lines, up to the next list marker. */
 const PARAGRAPH = /.+(?:\n(?!- |\d+\. ).+)*/g;
-/** Inline code counts as one word, so that a command can be copied from a single line. */
+/** Inline code counts as one word, so that wrapping never splits a command. */
 const WORD = /(?:`[^`\n]*`|\S)+/g;
 
 /**
  * Returns the Markdown as text for a terminal. Only links and tables of definitions are converted.
- * A paragraph that had a link is wrapped again, because its lines have changed in length.
+ * A paragraph with a link is rewrapped, because its line lengths have changed.
  */
 export function renderPage(markdown: string): string {
   return markdown.replace(PARAGRAPH, (paragraph) => {
@@ -30,15 +31,15 @@ export function renderPage(markdown: string): string {
   });
 }
 
-/** Renders an entry as a heading with indented details. `origin` is appended to the heading. */
+/** Renders an entry as a heading with indented details. `location` is appended to the heading. */
 export function renderEntry({ title, details }: ManualEntry, origin = ''): string {
   const heading = renderText(`${title} ${origin}`, '');
   return [heading, ...details.map((detail) => renderText(detail, INDENT))].join('\n');
 }
 
 /**
- * Converts the links in `text`, and wraps it to 80 columns. The first line starts with `label`, and
- * the other lines are indented to match.
+ * Converts the links in `text`, and wraps it to 80 columns. The first line starts with `prefix`,
+ * and the other lines are indented to match.
  */
 export function renderText(text: string, label: string): string {
   return wrapWords(renderLinks(text).match(WORD) ?? [], COLUMNS, label).join('\n');

@@ -1,9 +1,8 @@
-// Splits the manual into sections, and its tables of definitions into *entries*, one for each row.
-// A *table of definitions* is one that has a column such as "Meaning". `quorate help WORD` searches
-// these entries, so it needs no index of its own.
+// Splits the manual into sections and entries, which `quorate help WORD` searches. An *entry* is a
+// row of a *table of definitions*, which is any table with a column such as "Meaning".
 
 export interface Section {
-  /** The topic that opens the section's page, as in `quorate help TOPIC`. */
+  /** The section's page, as the TOPIC of `quorate help TOPIC`. */
   readonly page: string;
   readonly title: string;
   /** The section's text, up to the next heading of any level. */
@@ -20,8 +19,8 @@ export interface ManualEntry {
   /** The words that the row defines. The first cell may list several, separated by commas. */
   readonly names: readonly string[];
   /**
-   * The row's other cells. If there are several, each one begins with its column's header, except
-   * for the "Meaning" cell.
+   * The row's other cells. If there are several, all but "Meaning" are prefixed with their column's
+   * header.
    */
   readonly details: readonly string[];
 }
