@@ -1,6 +1,5 @@
-// Validates this member's name and zone. Peers drop any packet in which these are invalid, so we
-// catch the mistake here, where we can still tell the user. network/wire/ validates what others
-// send us.
+// Validates our own name and zone. Peers would drop packets with invalid ones, so we catch the
+// mistake here, where we can tell the user. network/wire/ validates what others send us.
 
 import type { Refusal } from '../base/pure/refusal.ts';
 import { utf8Bytes, validateEncoding } from '../base/pure/text.ts';
