@@ -1,13 +1,12 @@
 // Tells a gossip-only host whether it can still see most of the voters. Other hosts know that from
 // their lease, but a gossip-only host has none.
 //
-// Suppose half of a fleet dies. The survivors no longer reach a majority of the hosts, so they
-// would conclude that they are cut off, and a balancer would drop every server that is left. Seeing
-// most voters at work prevents that (membership/failure-detection/head-count.ts). No lease depends
-// on it.
+// Suppose half of a fleet dies. The survivors no longer reach a majority of the hosts. They would
+// conclude that they are cut off, and a load balancer would drop them all. Seeing most voters at
+// work prevents that (membership/failure-detection/head-count.ts). No lease depends on it.
 //
-// Each voter gossips how many voters there are. An agent that starts inside a minority never hears
-// of the other voters, so it would otherwise assume that those it sees are all of them.
+// Each voter gossips how many voters there are. Otherwise an agent that starts inside a minority
+// would assume that the few voters it sees are all of them.
 
 import type { Member, MemberList } from '../membership/index.ts';
 import { FENCED } from './operator/index.ts';
@@ -17,7 +16,7 @@ export const VOTER_COUNT = 'voter-count';
 
 export class VisibleVoters {
   readonly #list: MemberList;
-  /** The count that each *working* (live and unfenced) voter gossips, by name. */
+  /** The number of voters according to each *working* (live and unfenced) voter, by name. */
   readonly #countByVoter = new Map<string, number>();
   #isNeeded = false;
 
@@ -25,9 +24,7 @@ export class VisibleVoters {
     this.#list = list;
   }
 
-  /**
-   * Whether we have ever listed a gossip-only host. Until then, voters needn't gossip the count.
-   */
+  /** Until this is true, voters needn't gossip their count. */
   get isNeeded(): boolean {
     return this.#isNeeded;
   }
@@ -40,7 +37,7 @@ export class VisibleVoters {
   /** Call this for each member that was added, changed or removed, but not for a mere heartbeat. */
   update({ info: { name, meta } }: Member): void {
     this.#isNeeded ||= meta.isGossipOnly;
-    // After a restart, a host has several processes in the list.
+    // After a restart, the list can have several processes with one name.
     const voter = this.#list.named(name).find(isWorkingVoter);
     if (voter === undefined) this.#countByVoter.delete(name);
     else this.#countByVoter.set(name, Number(voter.values.get(VOTER_COUNT)));

@@ -1,4 +1,4 @@
-// Helps choose which hosts become voters, both when a cluster is created (R11) and later (R7).
+// Helps choose which hosts become voters, in a new cluster and later (R11 and R7 in RULES.md).
 
 import { type Address, hostOf } from '../base/pure/ids.ts';
 
@@ -15,8 +15,8 @@ export function pickFromEmptiestZone<Candidate>(
 }
 
 /**
- * Returns whether `address` shares its IP address with no voter, so that one host can't gain a
- * majority by running several agents. Always true on loopback or with `mayShareHost`.
+ * Returns whether no voter has this IP address. One host mustn't gain a majority by running several
+ * agents. Always true on loopback or with `mayShareHost`.
  */
 export function isOnSeparateHost(
   address: Address,

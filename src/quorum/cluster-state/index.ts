@@ -1,5 +1,5 @@
 // The replicated cluster state: which changes are valid, and how new versions are adopted and
-// passed on (R5). They are decided in consensus/.
+// passed on (R5 in RULES.md). consensus/ decides the changes.
 
 export {
   applyChange,

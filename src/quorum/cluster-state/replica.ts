@@ -1,10 +1,11 @@
-// This agent's copy of the cluster state (R5). It advances by single decided changes (*deltas*), or
-// by a whole *snapshot* if it has fallen too far behind. To *adopt* a version is to start using it.
+// This agent's copy of the cluster state (R5 in RULES.md). It advances by single decided changes
+// (*deltas*), or by a whole *snapshot* if it is too far behind. To *adopt* a version is to start
+// using it.
 //
-// Most changes take effect at once and are written later. A majority already has them on disk, so a
-// failover needn't wait for our disk too. Changes of the voters, the key or the profile, and
-// snapshots, are written first. Otherwise a voter could acknowledge heartbeats under a new epoch,
-// crash, and come back voting in the old one.
+// Most changes are adopted at once and written later. A majority already has them on disk, so a
+// failover needn't wait for our disk too. Snapshots are written first, and so are changes of the
+// voters, the key or the profile. Otherwise a voter could, for example, acknowledge heartbeats
+// under a new set of voters, crash, and come back voting in the old set.
 
 import { assert } from '../../base/pure/assert.ts';
 import { hashOfData } from '../../base/pure/hash.ts';
@@ -32,7 +33,7 @@ export interface Epoch {
   readonly needed: number;
 }
 
-/** A new cluster state that is in use now. It may not be on this disk yet. */
+/** A cluster state that we have just started to use. It may not be on our disk yet. */
 export interface Adoption {
   readonly clusterState: ClusterState;
   /** The cluster state that we used until now, or null if we had none. */
@@ -42,25 +43,23 @@ export interface Adoption {
 }
 
 export class Replica {
-  /** When we entered the current epoch, or when this process started if that was later (R7). */
+  /** When we entered the current epoch, or else when this process started (R7). */
   epochSince: MonotonicMs;
-  /** When we adopted the current failover delay, or when this process started if later (R13). */
+  /** When we adopted the current failover delay, or else when this process started (R13). */
   failoverDelaySince: MonotonicMs;
   /**
-   * True if a majority of the voters has different contents for our version (see `compareHash` in
-   * replicator.ts). We don't vote until our copy has been replaced.
+   * Whether our copy differs from the one that a majority of the voters has for the same version
+   * (replicator.ts). We don't vote until it has been replaced.
    */
   hasDiverged = false;
-  /**
-   * The versions adopted during this step. The other components are told at the end of the step.
-   */
+  /** The versions adopted while handling the current input. Other components are told afterward. */
   readonly adoptions: Adoption[] = [];
   readonly #self: LocalNode;
   /** The cluster state that we will use once it is on disk, or null if there is none. */
   #beingWritten: ClusterState | null = null;
   /** Whether we have deferred writing a change since the last call of `flushDeferredWrite`. */
   #hasDeferredWrite = false;
-  /** The current epoch, followed by the previous one if its acks still count. */
+  /** The current epoch, then the previous one if its acknowledgements still count. */
   #epochs: readonly Epoch[];
   /** The most recent changes by version, for members that have missed them. */
   readonly #deltas = new Map<number, Change>();
@@ -107,9 +106,9 @@ export class Replica {
   }
 
   /**
-   * The epochs that our lease can rest on: the current one, then the previous one. A new epoch
-   * counts here while it is still being written, because the voters already acknowledge under it.
-   * That is safe, since nothing that we send depends on it (R5).
+   * The epochs whose acknowledgements count toward our lease: the current one, then the previous
+   * one. An epoch that we are still writing already counts as current, because the voters
+   * acknowledge under it. That is safe, since nothing that we send depends on it (R5).
    */
   get epochs(): readonly Epoch[] {
     const next = this.#beingWritten;
@@ -121,18 +120,17 @@ export class Replica {
 
   /**
    * Whether this release understands the feature level in these entries. If not, we must not use
-   * the cluster state or change that they belong to (R10).
+   * the cluster state or change that contains them (R10).
    */
   understands(entries: readonly Pick<EntryChange, 'namespace' | 'name' | 'value'>[]): boolean {
     return featureLevelOf(entries) <= this.#self.info.meta.featureLevel;
   }
 
-  /** Applies our own proposal, now that it has been decided. */
   decide(version: number, change: Change, step: Step): void {
     this.#applyDecided(version, change, true, step);
   }
 
-  /** Applies those of a peer's decided changes that follow on from our newest version. */
+  /** Applies a peer's decided changes, skipping any that isn't the next version we need. */
   receiveDeltas({ base, changes }: Deltas, step: Step): void {
     for (const [i, change] of changes.entries()) {
       this.#applyDecided(base + 1 + i, change, false, step);
@@ -160,10 +158,7 @@ export class Replica {
     return { kind: 'deltas', base: version, changes };
   }
 
-  /**
-   * Whether `next` should replace `current`. It has to be newer, unless our copy has diverged, in
-   * which case the same version will do.
-   */
+  /** Whether `next` is newer than `current`. If our copy has diverged, the same version will do. */
   #shouldReplace(next: ClusterState, current: ClusterState | null): boolean {
     const version = current?.version ?? 0;
     return this.hasDiverged ? next.version >= version : next.version > version;
@@ -201,8 +196,8 @@ export class Replica {
   }
 
   /**
-   * Writes the changes that we began to use without waiting for the disk. This is called with our
-   * heartbeats, and any other write includes those changes as well.
+   * Writes the changes that we adopted without waiting for the disk. This is called whenever we
+   * send a heartbeat. Any other write saves those changes too.
    */
   flushDeferredWrite(step: Step): void {
     if (this.#hasDeferredWrite) step.persist(() => {});
@@ -218,13 +213,13 @@ export class Replica {
     });
   }
 
-  /** Makes this the cluster state that we act on, unless ours is already as new. */
+  /** Makes this the cluster state that we act on, if it should replace ours. */
   #adoptNow(clusterState: ClusterState, isOwn: boolean, step: Step): void {
     const before = this.#self.clusterState;
     if (before !== null && !this.#shouldReplace(clusterState, before)) return;
 
     if (before?.epoch !== clusterState.epoch) {
-      // Acks from the epoch that we are leaving still count, unless we have skipped one in between.
+      // Acknowledgements from the old epoch still count, unless we have skipped an epoch.
       this.#epochs =
         before?.epoch === clusterState.epoch - 1
           ? [epochOf(clusterState), epochOf(before)]

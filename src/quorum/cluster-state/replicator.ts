@@ -1,10 +1,10 @@
-// Gets each new version of the cluster state to every member (R5).
+// Gets each new version of the cluster state to every member (R5 in RULES.md).
 //
-// The proposer pushes a decided change to the members, and if the voters have changed, each voter
-// also pushes it to the other voters. Those packets can be lost, so every packet carries its
-// sender's version. A voter that sees an older version resends the missing changes, and so does a
-// member that relays the sender's heartbeats. A member that keeps seeing a newer version fetches
-// the whole cluster state, a *snapshot*, over TCP.
+// 1. The proposer pushes a decided change to the members. If it changes the voters, each voter also
+//    pushes it to the other voters.
+// 2. Pushes can be lost, so every packet carries its sender's version. If the sender is behind, a
+//    voter or a member that relays its heartbeats resends the missing changes.
+// 3. A member that stays behind fetches the whole cluster state, a *snapshot*, over TCP.
 
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -23,16 +23,13 @@ import { VoterProgress } from './voter-progress.ts';
  * next heartbeat shows that they are behind.
  */
 const PUSH_RECIPIENTS_MAX = 256;
-/**
- * After sending a member changes, we wait at least this many base intervals before we resend any. A
- * base interval is a sixth of a lease.
- */
+/** The least time before we resend changes to a member, in base intervals (sixths of a lease). */
 const RESEND_AFTER_INTERVALS = 1 / 2;
-/** The least time, in base intervals, that we stay behind before we fetch a snapshot. */
+/** How long we must be behind before we fetch a snapshot, in base intervals. */
 const SYNC_AFTER_INTERVALS = 1 / 2;
 /**
- * How many voters, on average, resend changes to a member even if they have no budget left for
- * extra traffic (R14).
+ * How many voters, on average, resend changes to a member without charging their traffic budget
+ * (R14).
  */
 const RESENDERS = 2;
 
@@ -46,8 +43,8 @@ export class ClusterStateReplicator {
   readonly #timings: Timings;
   readonly #random: Random;
   /**
-   * When we noticed that a peer has a newer version, or last asked for it. Adopting a version
-   * resets this to null.
+   * When we noticed that a peer has a newer version, or last asked for a snapshot. Adopting a
+   * version resets this to null.
    */
   #behindSince: MonotonicMs | null = null;
 
@@ -71,8 +68,8 @@ export class ClusterStateReplicator {
   }
 
   /**
-   * Pushes a newly adopted change to the members if we proposed it. If another voter's change
-   * alters the set of voters and we are in the new set, we push it to the old and new voters.
+   * Pushes a newly adopted change to the members if we proposed it. If we didn't, but it changes
+   * the voters and we are now one, we push it to the old and new voters.
    */
   onAdopted({ clusterState, before, isOwn }: Adoption, step: Step): void {
     this.#behindSince = null;
@@ -95,7 +92,7 @@ export class ClusterStateReplicator {
     );
   }
 
-  /** Requests the cluster state over TCP. */
+  /** Requests a snapshot over TCP. */
   requestSync(target: Address, step: Step): void {
     const { clusterId, info } = this.#self;
     if (clusterId !== null) {
@@ -108,8 +105,8 @@ export class ClusterStateReplicator {
 
   /**
    * Compares the hash of our cluster state with the one in a voter's acknowledgement. For the same
-   * version, the hashes can only differ after a bug or a tampered disk. If a majority of the voters
-   * agrees on another hash, we fetch their copy.
+   * version, they only differ after a bug or a tampered disk. If a majority of the voters agrees on
+   * another hash, we stop voting and fetch their copy.
    */
   compareHash(voter: ClusterMember, version: number, hash: number, step: Step): void {
     voter.reportedStateHash = { version, hash };
@@ -139,8 +136,8 @@ export class ClusterStateReplicator {
     this.progress.observe(member, now);
 
     if (this.#replica.isVoter && this.#needsChanges(member, memberVersion, now)) {
-      // Every voter sees that this member is behind, and a large change takes a TCP connection to
-      // send. So only a few random voters resend for free, and the others need budget.
+      // Every voter sees that this member is behind, and each resend may cost a TCP connection. So
+      // only a few random voters resend for free, and the others need budget.
       const isChosenResender = this.#random.chance(RESENDERS / this.#replica.voterIds.length);
       if (isChosenResender || this.#budget.trySpend(1, now)) {
         this.resendChanges(member, memberVersion, step);
@@ -170,7 +167,7 @@ export class ClusterStateReplicator {
 
   /** Whether the member is behind, and the changes that it lacks aren't already on their way. */
   #needsChanges(member: ClusterMember, memberVersion: number, now: MonotonicMs): boolean {
-    // If we have adopted a version in this very step, its proposer's push is probably under way.
+    // If we have only just adopted a version, its proposer's push is probably under way.
     if (memberVersion >= this.#replica.version || this.#replica.adoptions.length > 0) return false;
     const waitMs = this.#retryTimeout.timeoutMs(
       RESEND_AFTER_INTERVALS * this.#timings.baseIntervalMs,

@@ -4,9 +4,9 @@
 // Suppose voter C can't read a change that A and B have decided. It still acknowledges heartbeats,
 // so it looks healthy. But it can't vote on any later version, and if A fails, nothing fails over.
 //
-// Merely being behind proves nothing: while locks change hands, healthy voters nearly always are.
-// So we measure a voter's *stall*, the time for which it stays at one version while a newer one
-// exists. We compare with the newest version of any voter, because this agent may be stuck itself.
+// While locks change hands, even healthy voters are nearly always behind. So we measure a voter's
+// *stall*: how long it stays at one version while a newer one exists. We compare with the newest
+// version of any voter, because this agent may be stuck itself.
 
 import type { NodeId } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -43,8 +43,8 @@ export class VoterProgress {
   }
 
   /**
-   * Updates the stall of `sender`, and our own, if `sender` is a voter. Call this once the version
-   * in its packet has been recorded.
+   * If `sender` is a voter, updates its stall and our own. Call this after recording the version in
+   * its packet.
    */
   observe(sender: ClusterMember, now: MonotonicMs): void {
     const { voterIds, version } = this.#replica;
