@@ -1,17 +1,17 @@
-// One ballot of a Paxos proposer (R5): it collects promises, picks a value and counts acceptances.
-// paxos.ts sends the messages, and the acceptor is in vote/acceptor.ts.
+// One ballot of a Paxos proposer (R5 in RULES.md): it collects promises, picks a value and counts
+// acceptances. paxos.ts sends the messages, and vote/acceptor.ts answers them.
 //
 // Suppose voters A and B accept "give the lock to A", and the proposer crashes before telling
 // anyone. The value is decided, although nobody knows it. If C now proposed "give the lock to C"
 // for the same version, there could be two holders.
 //
-// So a proposer first asks a majority what they have accepted. That majority includes A or B, and
-// if anyone reports a value, we must propose the one with the highest ballot instead of our own.
-// This is rule P2c in Lamport's "Paxos Made Simple" (2001).
+// So in phase 1, a proposer asks a majority what they have accepted. That majority includes A or B.
+// If any values are reported, we must propose the one with the highest ballot instead of our own
+// (P2c in Lamport's "Paxos Made Simple").
 //
-// We also use phase 1 as a *poll*. Each promise says how much longer that voter refuses to end
-// silent sessions (R2) or to change the voters (R7). So when we are free to choose, we choose
-// something that a majority will accept.
+// Phase 1 is also a *poll*. Each promise says how much longer that voter refuses to end silent
+// members' sessions (R2) or to change the voters (R7). We use that to choose a value that a
+// majority will accept.
 
 import { assert } from '../../base/pure/assert.ts';
 import type { NodeId } from '../../base/pure/ids.ts';
@@ -31,23 +31,21 @@ export interface VoterPromise {
 export interface Poll {
   /** The members whose sessions the proposer would like to end as silent. */
   readonly silentIds: readonly NodeId[];
-  /** Whether a majority has waited out T_reconfig, the least time between changes of the voters. */
+  /** Whether a majority has waited long enough to change the voters again (T_reconfig). */
   readonly isReconfigDelayOver: boolean;
   /** For each of `silentIds`, how long until a majority would end its session. 0 means now. */
   readonly leftMs: readonly number[];
 }
 
-/**
- * An empty poll, for when we skip phase 1. It allows no silent ends and no change of the voters.
- */
+/** Stands in when we skip phase 1. With it, we end no silent sessions and change no voters. */
 export const NO_POLL: Poll = { silentIds: [], isReconfigDelayOver: false, leftMs: [] };
 
 /**
- * The progress of an attempt. `preparing` is phase 1, `accepting` is phase 2, and `chosen` means
- * that the value is decided.
+ * `preparing` is phase 1, `accepting` is phase 2, and `chosen` means that the value is decided.
  *
- * `idle` means that the promises so far allow no change. A later promise still may: a voter that
- * has restarted waits longer than the others, so a majority without it could agree sooner.
+ * `idle` means that the promises so far allow no change. A late promise can still allow one. For
+ * example, a restarted voter waits longer than the others, so a majority without it may agree
+ * sooner.
  */
 export type Phase = 'preparing' | 'accepting' | 'chosen' | 'idle';
 
@@ -62,9 +60,7 @@ export class Attempt {
   /** The voters that have accepted `#change` in phase 2. */
   readonly #acceptances = new Set<NodeId>();
   #phase: Phase;
-  /**
-   * The value of this ballot. Null until we have picked one, and never replaced afterwards (R5).
-   */
+  /** The value of this ballot, or null until we pick one. It never changes afterward (R5). */
   #change: Change | null;
 
   /** Starts in phase 1, or directly in phase 2 if `change` is given. */
@@ -93,8 +89,8 @@ export class Attempt {
   }
 
   /**
-   * Whether a majority has promised, but we are still in phase 1. That happens when we want to
-   * remove a voter, which also takes promises from a majority of the voters that would remain.
+   * Whether a majority has promised, but we need more promises in order to remove a voter. A
+   * removal also takes a majority of the voters that would remain.
    */
   get isAwaitingExtraPromises(): boolean {
     return this.#phase === 'preparing' && this.#promises.size >= majorityOf(this.#voters.length);
@@ -107,8 +103,8 @@ export class Attempt {
   }
 
   /**
-   * Records a promise. Returns true if it leads us to pick a value or to go idle. `choose` supplies
-   * the value, unless a promise reports one that we have to propose instead.
+   * Records a promise. Returns true if we have now picked a value or gone idle. We only call
+   * `choose` if no promise reports an accepted value.
    */
   receivePromise(
     from: NodeId,
@@ -121,8 +117,8 @@ export class Attempt {
 
     const bound = this.#boundValue();
     const change = bound ?? choose(this.#poll());
-    // Before we remove a voter by choice, a majority of the remaining ones must have promised too.
-    // That shows that the cluster will still work afterward (R7).
+    // A removal that we chose also needs promises from a majority of the remaining voters. They
+    // show that the cluster will still work afterward (R7).
     const removal = bound === null && change?.voters?.kind === 'remove' ? change.voters : null;
     if (removal !== null && !this.#hasMajorityWithout(removal.id)) return false;
 
@@ -132,8 +128,8 @@ export class Attempt {
   }
 
   /**
-   * If we are only waiting for the extra promises that a voter's removal needs, moves on to phase 2
-   * with another change. Does nothing if there is no other change to make.
+   * Stops waiting for the extra promises that a voter's removal needs, and starts phase 2 with
+   * another change. Does nothing if we aren't waiting for them, or have no other change.
    */
   proceedWithoutRemoval(choose: (poll: Poll) => Change | null): void {
     if (!this.isAwaitingExtraPromises) return;

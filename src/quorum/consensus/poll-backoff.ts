@@ -8,9 +8,9 @@ import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Timings } from '../../base/pure/timings.ts';
 import type { Session } from '../cluster-state-types.ts';
 
-/** After this many fruitless polls, each further one doubles the pause before the next. */
+/** Fruitless polls beyond this many are followed by pauses of 2, 4, 8, … base intervals. */
 const POLLS_BEFORE_BACKOFF = 3;
-/** The longest pause between two polls, in base intervals. */
+/** The longest pause between polls, in base intervals (a sixth of a lease each). */
 const BACKOFF_INTERVALS_MAX = 16;
 
 export class PollBackoff {

@@ -1,8 +1,8 @@
-// Tracks how far a new cluster has got with forming (R11). Read verdicts.ts first, which explains
-// the protocol and turns the facts gathered here into decisions.
+// Tracks the progress of a new cluster that is forming (R11 in RULES.md). verdicts.ts explains the
+// protocol, and turns the facts gathered here into decisions.
 //
-// The *founders* are a cluster's first voters, and the cluster has *formed* once they have decided
-// its first sessions. The only voter of a recovered cluster is a founder too.
+// The *founders* are a cluster's first voters. The cluster has *formed* once they have decided its
+// first sessions. The only voter of a recovered cluster is a founder too.
 
 import type { ClusterId, NodeId } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -16,8 +16,8 @@ import type { Acceptor } from '../vote/index.ts';
 import { type FounderFacts, type FounderVerdict, founderVerdict, mayDisown } from './verdicts.ts';
 
 /**
- * We report a cluster as stalled if it hasn't formed after this many times `failMs`. Forming
- * normally takes milliseconds.
+ * We report a cluster as stalled if it hasn't formed after this many failure timeouts (`failMs`).
+ * Forming normally takes milliseconds.
  */
 const STALLED_FACTOR = 3;
 
@@ -48,16 +48,16 @@ export class Founder {
   }
 
   /**
-   * Records a founder's Paxos promise. A promise for any of our ballots counts, so a founder with a
-   * slow disk may answer long after we have moved on to another ballot.
+   * Records a founder's Paxos promise. Promises for old ballots count too, because a founder with a
+   * slow disk may answer after we have started a new ballot.
    */
   recordPromise(from: NodeId): void {
     if (this.#isFounding) this.#promisedBy.add(from);
   }
 
   /**
-   * Notes whether our cluster is among those that a former founder has *disowned*. That host has
-   * abandoned these clusters, and knows that they can never form.
+   * Records whether ours is among the `clusters` that a former founder has *disowned*. A founder
+   * disowns a cluster when it leaves and knows that the cluster can never form.
    */
   recordDisowned(clusters: readonly ClusterId[]): void {
     if (clusters.some((cluster) => cluster === this.#self.clusterId)) this.#isDisowned = true;
@@ -83,7 +83,7 @@ export class Founder {
     return this.#founders.filter((founder) => founder.id !== id && !present.includes(founder.id));
   }
 
-  /** Returns what holds up the cluster, for the operator, or null if there is nothing to report. */
+  /** Returns what holds up the cluster, for display, or null if there is nothing to report. */
   waitsFor(now: MonotonicMs): FirstStartWait | null {
     if (!this.#isFounding || this.#founders.length === 1) return null;
     const missing = this.missingFounders(now).map(({ name }) => name);
@@ -100,7 +100,7 @@ export class Founder {
     return isStalled ? { kind: 'founders-stalled', founders } : null;
   }
 
-  /** Whether we are a founder of a cluster that is still forming, or was dissolved instead. */
+  /** Whether we are a founder of a cluster that is still forming or has been dissolved. */
   get #isFounding(): boolean {
     const { id, clusterState, isForming, isDissolved } = this.#self;
     return (isForming || isDissolved) && isVoter(clusterState, id);

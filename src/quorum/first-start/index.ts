@@ -1,4 +1,4 @@
-// Turns new hosts into exactly one cluster (R11). Start at verdicts.ts.
+// Turns new hosts into exactly one cluster (R11 in RULES.md). Start at verdicts.ts.
 
 export { Founder } from './founder.ts';
 export { NewHost, REJOINING } from './new-host.ts';

@@ -1,6 +1,6 @@
-// Tracks what a *new host*, one without a cluster, knows about its seeds and the other new hosts,
-// and when it is its turn to create a cluster (R11). The *seeds* are the hosts that the `join`
-// setting names. Read verdicts.ts first, which turns the facts gathered here into decisions.
+// Tracks when this host may create a cluster (R11 in RULES.md). A *new host* is one without a
+// cluster, and the *seeds* are the hosts that the `join` setting names. This file gathers the facts
+// about both, and verdicts.ts decides.
 
 import { hash32, type Incarnation } from '../../base/pure/hash.ts';
 import type { Address } from '../../base/pure/ids.ts';
@@ -13,14 +13,14 @@ import type { FirstStartWait } from '../view-types.ts';
 import { type NewHostVerdict, newHostVerdict, type Seed } from './verdicts.ts';
 
 /**
- * The key of the value that a host gossips after it has abandoned its cluster for one that is known
- * to exist, until it has joined that cluster.
+ * The key of a gossiped flag. A host sets it while it is *rejoining*: it has left its cluster for
+ * another, but hasn't joined that one yet.
  */
 export const REJOINING = 'rejoining';
 
 /**
- * How long the first host in line waits before it creates the cluster, so that the new hosts have
- * time to hear each other. The unit is the base interval, a sixth of a lease.
+ * How long the first host in line waits before it creates the cluster, in base intervals (a sixth
+ * of a lease each). That gives the new hosts time to hear each other.
  */
 const LISTEN_INTERVALS = 1;
 /** Hosts take turns in the order of their ids. Each turn lasts this many base intervals. */
@@ -32,7 +32,7 @@ export class NewHost {
   readonly #list: MemberList;
   /** The hosts that each entry of `join` has resolved to. Each host is a list of addresses. */
   readonly #hostsByEntry = new Map<string, readonly (readonly Address[])[]>();
-  /** The process that last answered our request to join at each seed address. */
+  /** For each seed address, the process that last answered our request to join there. */
   readonly #answeredBy = new Map<Address, Incarnation>();
   /** Since when we have been allowed to create a cluster. Null while we aren't. */
   #allowedSince: MonotonicMs | null = null;
@@ -52,8 +52,8 @@ export class NewHost {
   /** Records the addresses that an entry of `join` resolved to. A failed lookup has none. */
   recordLookup(entry: string, addresses: readonly Address[]): void {
     const hosts = groupByHost(addresses);
-    // Keep the longest answer. A DNS name that lists only healthy hosts shrinks during a partition,
-    // and a minority of the seeds could then pass for a majority.
+    // Keep the answer with the most hosts. A DNS name that lists only healthy hosts shrinks during
+    // a partition, and a minority of the seeds could then pass for a majority.
     if (hosts.length < (this.#hostsByEntry.get(entry)?.length ?? 0)) return;
     this.#hostsByEntry.set(entry, hosts);
     for (const address of this.#answeredBy.keys()) {
@@ -61,17 +61,12 @@ export class NewHost {
     }
   }
 
-  /**
-   * Records which process answered our request to join at a seed's address. That process may be our
-   * own, if the address leads back to us.
-   */
+  /** Records which process answered our request to join at a seed's address. It may be our own. */
   recordAnswer(address: Address, sender: Incarnation): void {
     if (this.#isSeedAddress(address)) this.#answeredBy.set(address, sender);
   }
 
-  /**
-   * Updates `createAt`. Returns the founders if it is our turn to create a cluster, or else null.
-   */
+  /** Updates `createAt`. If that time has come, returns the new cluster's first voters. */
   poll(now: MonotonicMs): readonly Voter[] | null {
     const verdict = this.#verdict(now);
     if (verdict.kind !== 'create') {
@@ -150,9 +145,9 @@ function isNewHost({ clusterHash, values }: Member): boolean {
 }
 
 /**
- * Groups the addresses that one name resolved to into hosts. A dual-stack host has both an IPv4 and
- * an IPv6 address and must not count twice, so we go by the family with more addresses. IPv4 wins a
- * tie, because every agent has to choose the same family.
+ * Groups the addresses of one DNS name into hosts. A dual-stack host must not count twice, so we
+ * count only IPv4 or only IPv6 addresses, whichever are more. IPv4 wins a tie, so that all agents
+ * choose alike.
  */
 function groupByHost(addresses: readonly Address[]): readonly (readonly Address[])[] {
   const ipv6 = addresses.filter((address) => address.startsWith('['));
@@ -162,8 +157,8 @@ function groupByHost(addresses: readonly Address[]): readonly (readonly Address[
 }
 
 /**
- * Returns the texts sorted by their hash. The first few seeds become the anchors (verdicts.ts), and
- * in alphabetical order they would often all be in one zone.
+ * Returns the texts sorted by their hash. Most of the first few seeds must become voters
+ * (verdicts.ts), and in alphabetical order they would often all be in one zone.
  */
 function inHashOrder<Text extends string>(texts: readonly Text[]): Text[] {
   return texts.toSorted().sort((a, b) => hash32(a, 0) - hash32(b, 0));

@@ -1,21 +1,18 @@
-// Decides how new hosts become exactly one cluster (R11). These are pure functions of the facts
-// that new-host.ts and founder.ts gather.
+// Decides how new hosts become exactly one cluster (R11 in RULES.md). These are pure functions of
+// the facts that new-host.ts and founder.ts gather.
 //
 // The *seeds* are the hosts that the `join` setting names. Suppose six new hosts start with the
 // seeds A, B and C, while a firewall separates A, B and D from C, E and F. If each side created a
-// cluster, both would run every service. So the first voters, or *founders*, must include most of
-// the seeds, which means that any two attempts share a founder. If there are too many seeds for
-// that, the founders include most of the first few, the *anchors*.
+// cluster, both would run every service. So the first voters, or *founders*, must include a
+// majority of the *anchors*, which are the first few seeds. Any two attempts then share a founder.
 //
-// A shared founder isn't enough, though. If A, B and D try, and a moment later B, C and E do, then
-// A and D are a majority of the first attempt, and C and E of the second. So a cluster forms only
-// when all its founders have committed to it, and B can only commit to one.
+// A shared founder isn't enough, though. Say A, B and D try, and a moment later B, C and E do. Even
+// without B, each attempt has a majority of its founders. So a cluster forms only when all its
+// founders have committed to it, and B can only commit to one.
 //
-// There has to be a way out, or a founder that never comes would block the others forever. But B
-// can't always just walk away: A and D might form the cluster without its knowing, and B would be
-// free to found a second one. So this works like a two-phase commit, in which a founder commits by
-// making its first Paxos promise. Until then it may give up, because the cluster can't form without
-// it. From then on it stays until it knows how the attempt has ended.
+// A founder commits by making its first Paxos promise. Until then it may give up, so that a founder
+// that never comes doesn't block it forever. Afterward, it stays until it knows how the attempt has
+// ended. Otherwise B could found a second cluster, unaware that A and D have formed the first.
 
 import { type Incarnation, sameIncarnation } from '../../base/pure/hash.ts';
 import type { Address, NodeId } from '../../base/pure/ids.ts';
@@ -43,7 +40,7 @@ export interface Seed {
 
 export interface NewHostFacts {
   readonly self: Host;
-  /** We have abandoned our cluster for another that is known to exist. */
+  /** We have left our cluster for another, and haven't joined that one yet. */
   readonly isRejoining: boolean;
   readonly maxVoters: number;
   /** Whether several founders may have the same IP address. */
@@ -59,15 +56,15 @@ export interface NewHostFacts {
 }
 
 export type NewHostVerdict =
-  /** `turn` is the number of hosts that get to try before us. */
+  /** `turn` is our place in the line of hosts that may create the cluster. The first is 0. */
   | { readonly kind: 'create'; readonly founders: readonly Host[]; readonly turn: number }
   | FirstStartWait;
 
 /** Decides whether a host without a cluster may create one, or else what it is waiting for. */
 export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
   const { self, maxVoters, resolvedSeeds, hostsWithCluster } = facts;
-  // If a cluster exists, we should join it instead. After a recovery, most seeds may be rejoining
-  // at once, and a partition at that moment would otherwise let them found a second cluster.
+  // If a cluster exists, we must join it instead. That includes one that we are rejoining. After a
+  // recovery, most seeds may be rejoining at once, and would be enough to found a second cluster.
   if (facts.isRejoining) return { kind: 'rejoining' };
   if (hostsWithCluster.length > 0) {
     return { kind: 'cluster-heard', hosts: hostsWithCluster.map(nameOf) };
@@ -75,11 +72,11 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
   if (maxVoters < FOUNDERS_MIN) return { kind: 'too-few-voters', maxVoters };
   if (resolvedSeeds === null) return { kind: 'looking-up' };
 
-  // A host that never votes can't be a founder, so it can't be the one that two attempts share.
+  // A seed that never votes can't be a founder, so we don't count it.
   const seeds = resolvedSeeds.filter((seed) => !isKnownNeverToVote(seed, [self, ...facts.listed]));
   if (seeds.length === 0) return { kind: 'no-voting-seed' };
 
-  // If most seeds aren't here as new hosts, they may be running a cluster out of our reach.
+  // We need a majority of the seeds, or the missing ones may be running a cluster out of our reach.
   const candidates = [self, ...facts.newHosts].filter(({ info }) => info.meta.hasVoterRole);
   const anchors = anchorsOf(
     hasSeveralEntries(resolvedSeeds) ? onePerEntry(seeds) : seeds,
@@ -96,14 +93,14 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
     return { kind: 'hosts-missing', present: candidates.map(nameOf), needed };
   }
 
-  // Candidates may disagree about the founders, so we count our turn among all candidates.
+  // Each candidate picks its own founders, so we rank ourselves among all candidates.
   const turn = Math.min(candidates.filter(({ id }) => id < self.id).length, founders.length);
   return { kind: 'create', founders, turn };
 }
 
 /**
- * Whether this host is that seed. A host that has several addresses, or is behind NAT, may not
- * advertise the seed's address, so it also counts if it has answered us there.
+ * Whether the host advertises one of the seed's addresses, or has answered us at one. A host behind
+ * NAT or with several addresses may advertise a different one.
  */
 function isHostAtSeed({ info, incarnation }: Host, { addresses, answeredBy }: Seed): boolean {
   return (
@@ -113,8 +110,8 @@ function isHostAtSeed({ info, incarnation }: Host, { addresses, answeredBy }: Se
 }
 
 /**
- * Whether we know the host at this seed, and its role keeps it from voting. An address may have
- * passed from one host to another, so this has to be true of every host that we know there.
+ * Whether this seed's role is known to keep it from voting. An address can pass from one host to
+ * another, so we check every host that we know there.
  */
 function isKnownNeverToVote(seed: Seed, hosts: readonly Host[]): boolean {
   const hostsAtSeed = hosts.filter((host) => isHostAtSeed(host, seed));
@@ -122,9 +119,8 @@ function isKnownNeverToVote(seed: Seed, hosts: readonly Host[]): boolean {
 }
 
 /**
- * Returns the anchors, the seeds of which the founders must include most. With at most f founders,
- * we take the first 2f − 3 seeds. A majority of those is f − 1, which leaves a seat for a creator
- * that isn't an anchor.
+ * Returns the anchors. With at most f founders, they are the first 2f − 3 seeds. A majority of
+ * those is f − 1, which leaves a seat for the creator in case it isn't an anchor.
  */
 function anchorsOf(seeds: readonly Seed[], maxVoters: number): readonly Seed[] {
   const foundersMax = maxVoters % 2 === 1 ? maxVoters : maxVoters - 1;
@@ -136,9 +132,9 @@ function hasSeveralEntries(seeds: readonly Seed[]): boolean {
 }
 
 /**
- * Merges the seeds of each entry of `join` into one, so that every host arrives at the same
- * anchors. Otherwise a name with three addresses would be three anchors for most hosts, but only
- * one for a host that can't resolve it, which would fill the other two places with other seeds.
+ * Merges the seeds of each entry of `join` into one, so that all hosts get the same anchors.
+ * Otherwise a name with three addresses would be three anchors, but only one on a host that can't
+ * resolve it. That host would fill the other two places with other seeds.
  */
 function onePerEntry(seeds: readonly Seed[]): readonly Seed[] {
   return [...new Set(seeds.map(({ name }) => name.entry))].map((entry) => {
@@ -152,9 +148,9 @@ function onePerEntry(seeds: readonly Seed[]): readonly Seed[] {
 }
 
 /**
- * Returns which seeds are missing and how many more we need, or null if `hosts` include more than
- * half of `seeds`. A host that is present counts once, however many seeds lead to it. We can't tell
- * whether two missing seeds are the same host, so each counts separately.
+ * Returns null if `hosts` include a majority of `seeds`. Otherwise says which seeds are missing,
+ * and how many more we need. A present host counts once, however many seeds lead to it. Missing
+ * seeds count separately, because we can't tell whether they are the same host.
  */
 function seedShortfall(seeds: readonly Seed[], hosts: readonly Host[]): FirstStartWait | null {
   const hostOfEachSeed = seeds.map((seed) => hosts.find((host) => isHostAtSeed(host, seed)));
@@ -166,8 +162,8 @@ function seedShortfall(seeds: readonly Seed[], hosts: readonly Host[]): FirstSta
 }
 
 /**
- * Returns an odd number of founders, beginning with ourselves. Anchors come next until we have most
- * of them, and the remaining seats go to the zones with the fewest founders.
+ * Returns an odd number of founders. We come first, then anchors until we have a majority of them.
+ * The remaining seats go to the zones with the fewest founders.
  */
 function chooseFounders(
   { self, maxVoters, mayShareHost }: NewHostFacts,
@@ -221,8 +217,8 @@ export type FounderVerdict =
   /** Propose the first sessions. */
   | 'form'
   /**
-   * Propose an empty change, which ends the cluster. If the first sessions may already have been
-   * decided, Paxos completes that decision instead.
+   * Propose an empty change, which ends the cluster. If a voter reports that it has accepted the
+   * first sessions, Paxos may decide those instead.
    */
   | 'dissolve'
   /** Forget the cluster, and start over as a new host. */
@@ -236,17 +232,17 @@ export function founderVerdict(facts: FounderFacts): FounderVerdict {
   if (isFounderOverdue && !hasPromised) return 'give-up';
   // Any rival cluster shares a founder with ours, and that founder has now committed to us.
   if (facts.haveAllPromised) return 'form';
-  // Asking for promises commits us, so we wait until everyone seems to be here.
+  // Asking for promises makes us promise too, so we wait until everyone seems to be here.
   if (facts.haveAllJoined) return 'canvass';
-  // We can't walk away from our promise, because the cluster may have formed without our knowing.
+  // If a founder is overdue, we have promised. The cluster may have formed, so we can't just leave.
   return isFounderOverdue ? 'dissolve' : 'wait';
 }
 
 /**
  * Whether a founder that leaves now may *disown* its cluster, that is, tell other hosts that it can
- * never form. That frees founders that have promised, which might otherwise wait forever. A founder
- * that has promised, and leaves for a working cluster, may not disown its own, which may have
- * formed without its knowing.
+ * never form. That frees the founders that have promised, which might otherwise wait forever. After
+ * our own promise, the cluster may have formed without our knowing, so we need proof that it
+ * hasn't.
  */
 export function mayDisown({ hasPromised, isDissolved, isDisowned }: FounderFacts): boolean {
   return !hasPromised || isDissolved || isDisowned;
