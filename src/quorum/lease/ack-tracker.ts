@@ -5,14 +5,12 @@
 // failed and start its service on B. When A wakes up, it reads the old acks, restarts its timer,
 // and keeps running the service alongside B.
 //
-// So we measure the lease (Gray and Cheriton, 1989) from the moment we *sent* the newest heartbeat
-// that a majority has acknowledged. It lasts for a fixed time, T_lease. A voter's own timer can't
-// start before that moment, so ours runs out first, however long a packet was delayed and however
-// often it was duplicated or forwarded.
+// So the lease starts when we *sent* the newest heartbeat that a majority has acknowledged, and
+// lasts for a fixed time, T_lease (Gray and Cheriton, 1989). A voter's own timer can't start before
+// we sent that heartbeat. Ours therefore runs out first, even if packets are delayed or duplicated.
 //
-// An *epoch* lasts from one change of the voters to the next. Acks from different epochs are never
-// added up, because only a majority of one set of voters is sure to overlap with the majority that
-// ends a session.
+// An *epoch* lasts from one change of the voters to the next. We never add up acks from different
+// epochs, because such a mix might not overlap with the majority that ends a session.
 
 import { assert } from '../../base/pure/assert.ts';
 import type { NodeId } from '../../base/pure/ids.ts';
@@ -35,12 +33,11 @@ interface StoredAck {
   readonly sent: Instant;
 }
 
-/** How many sent heartbeats we remember. One lease's heartbeats and retries are far fewer. */
+/** How many sent heartbeats we remember. We send far fewer during one lease, even with retries. */
 const SENT_HISTORY_MAX = 256;
 /** How many epochs' acks we keep. A lease can rest on the current epoch or the previous one. */
 const EPOCHS_KEPT = 2;
 
-/** Matches the voters' acknowledgements with the times at which we sent those heartbeats. */
 export class AckTracker {
   readonly #timings: Timings;
   /** When each counter was first sent, oldest first. */
@@ -98,8 +95,8 @@ export class AckTracker {
   }
 
   /**
-   * Returns when we sent the newest heartbeat that `needed` voters have acknowledged for this
-   * session and epoch, or null if there is none. The session's lease runs from that moment.
+   * Returns the start of the session's lease, or null if it has none in this epoch. That is when we
+   * sent the newest heartbeat that `needed` voters have acknowledged for the session.
    */
   leaseStart(
     voters: readonly NodeId[],
@@ -111,7 +108,7 @@ export class AckTracker {
     return majoritySentAt(supporting, needed);
   }
 
-  /** Like `leaseStart`, but counts acks for any session or none, so it proves no lease. */
+  /** Like `leaseStart`, but ignores which session the acks name. The result proves no lease. */
   majorityHeardAt(voters: readonly NodeId[], epoch: number, needed: number): Instant | null {
     return majoritySentAt(this.#acksIn(voters, epoch), needed);
   }

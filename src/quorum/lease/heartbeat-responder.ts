@@ -1,6 +1,6 @@
-// The voter's side of a heartbeat (R3): records what the heartbeat says about its sender, and sends
-// back an acknowledgement. vote/acceptor.ts decides whether that acknowledgement supports a lease.
-// The sender's side is in heartbeats.ts.
+// The voter's side of a heartbeat: records what it says about its sender, and acknowledges it (R3
+// in RULES.md). vote/acceptor.ts decides whether the ack supports a lease. The sender's side is in
+// heartbeats.ts.
 
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -23,7 +23,7 @@ interface Dependencies {
   readonly acceptor: Acceptor;
   readonly voteChecker: VoteChecker;
   readonly router: PeerRouter;
-  /** Renews the member's lock requests (R8). Returns false if our copy doesn't match `hash`. */
+  /** Renews the member's lock requests (R8). Returns false if ours don't match its `hash`. */
   readonly renewRequests: (member: ClusterMember, hash: number, now: MonotonicMs) => boolean;
 }
 
@@ -35,12 +35,11 @@ export class HeartbeatResponder {
   }
 
   /**
-   * Records and acknowledges a heartbeat. Returns true if it newly asks for a session or reports
-   * one as over, which the voters then have to decide.
+   * Records and acknowledges a heartbeat. Returns true if the voters have something new to decide:
+   * the sender wants a session, or has ended one.
    *
-   * `from` is the packet's source address, or null if it was forwarded. We reply there, because the
-   * member may have moved without the cluster knowing yet. `nextHeartbeatInMs` is the time until
-   * our own next heartbeat.
+   * `from` is the packet's source address, or null if it was forwarded. We reply there, in case the
+   * member has moved. `nextHeartbeatInMs` is the time until our own next heartbeat.
    */
   receiveHeartbeat(
     member: ClusterMember,
@@ -81,8 +80,8 @@ export class HeartbeatResponder {
     }
     if (counter > member.lastHeartbeat.counter) member.lastHeartbeat = { counter, at: now };
 
-    // A session's number is the version of the cluster state that opened it, so a sender with that
-    // version knows of its session. If the sender still names none, it has given the session up.
+    // A heartbeat that names no session means that the sender has given its session up, unless it
+    // hasn't learned of the session yet. A session's number is the version that opened it.
     const sessionNumber = member.session?.number ?? NO_SESSION;
     const hasSeenSession = stateVersion >= sessionNumber;
     const isOver = hasSeenSession && session === NO_SESSION && sessionNumber > member.endedSession;
@@ -94,8 +93,8 @@ export class HeartbeatResponder {
   }
 
   /**
-   * Builds the acknowledgement for a heartbeat, and has the acceptor record the promise not to end
-   * the sender's session for a while (R2). Returns null if we may not answer.
+   * Returns the ack for a heartbeat, or null if we may not answer. With each ack, the acceptor
+   * promises not to end the sender's session for a while (R2).
    */
   acknowledge(
     member: ClusterMember,
@@ -106,8 +105,8 @@ export class HeartbeatResponder {
   ): Ack | null {
     const { members, acceptor, replica } = this.#deps;
     const { id, incarnation, info } = member;
-    // Another process has taken over this member's id (R6). Without our answers, the old process
-    // loses its lease, and stops supporting the leases of others.
+    // Ignore a process whose id another process has taken over (R6). Without acks, it loses its
+    // lease, and stops supporting the leases of others.
     if (member.hasSession && !members.holdsId(member)) return null;
     const acknowledged = acceptor.acknowledge(
       { id, incarnation, featureLevel: info.meta.featureLevel },
@@ -117,8 +116,8 @@ export class HeartbeatResponder {
     );
     if (acknowledged === null) return null;
 
-    // A restarted agent gets no session until its previous process's session has ended. The agent
-    // can't know how long the voters will wait before they end it, so we tell it (R13).
+    // A restarted agent gets no session until its previous one has ended. Only the voters know how
+    // long that will take, so we tell it (R13).
     const predecessor = member.hasSession ? null : openSessionOf(replica.clusterState, id);
     const waitLeftMs =
       predecessor === null

@@ -1,10 +1,10 @@
-// Decides when a departing agent may move on to its next step (R7). A *departure* is a stop, or a
-// leave for good. The agent stops its workloads, releases its locks, gives up its vote if it's
-// leaving, and finally tells the others. lifecycle.ts carries these steps out.
+// Decides when a departing agent may move on to its next step (R7 in RULES.md). In a *departure*,
+// the agent either stops or leaves for good. It stops its workloads, releases its locks, gives up
+// its vote if it's leaving, and finally tells the others. lifecycle.ts carries these steps out.
 //
 // The vote is the delicate part. Suppose A, B and C are the voters, and A and B leave without
-// giving up their votes. C is healthy, but it will never have a majority again. So a voter that
-// leaves stays until a majority of the others has a cluster state without its vote.
+// giving up their votes. C is healthy, but it will never have a majority again. So a leaving voter
+// stays until a majority of the others knows that its vote is gone.
 
 import type { NodeId } from '../../base/pure/ids.ts';
 import { asMonotonic, type MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -17,12 +17,12 @@ import type { Step } from '../step.ts';
 import type { ClusterComponents } from './components.ts';
 
 /**
- * Sets a leave's deadline, in multiples of `failMs`. It is generous because other changes of the
- * voters may be ahead of ours.
+ * How long a leave waits for the voters, in multiples of `failMs`. It is generous because voters
+ * change one at a time, and others may be ahead of us.
  */
 const LEAVE_TIMEOUT_FACTOR = 10;
 
-/** Returns the plan for a stop or a leave. `ticket` is the command to answer at the end, if any. */
+/** Returns the plan for a stop or a leave. `ticket` identifies the waiting command, if any. */
 export function planDeparture(
   kind: DeparturePlan['kind'],
   ticket: number | null,
@@ -41,8 +41,8 @@ export function planDeparture(
 }
 
 /**
- * Turns a leave that is in progress into a stop, as on SIGTERM, and returns the new departure. The
- * leave command fails, and the agent no longer waits for its vote to be removed.
+ * Replaces a leave in progress with a stop, as on SIGTERM. The leave command fails, and the agent
+ * no longer waits for its vote to be removed.
  */
 export function replaceByStop(leave: Departure, stop: DeparturePlan, step: Step): Departure {
   const message =
@@ -117,8 +117,8 @@ function soleVoterRefusal(
 }
 
 /**
- * Asks the voters for any decision that we need before we exit, such as the removal of our vote.
- * Returns true if we may exit now. Until then, the caller calls this again on each tick.
+ * Returns true if we may exit now. Otherwise asks the voters for what we still need, such as the
+ * removal of our vote. It is called on each tick until it returns true.
  */
 export function prepareExit(
   departure: Departure,
@@ -132,15 +132,15 @@ export function prepareExit(
   // An agent that merely stops keeps its vote.
   if (plan.kind === 'stopped' || clusterState === null) return true;
 
-  // Even the last voter gives up its vote if others remain. It first makes one of them a voter
-  // (consensus/voters.ts).
+  // If other members remain, even the only voter gives up its vote. It first makes one of them a
+  // voter (consensus/voters.ts).
   const mustGiveUpVote =
     isVoter(clusterState, self.id) && (clusterState.voters.length > 1 || othersRemain(components));
   if (mustGiveUpVote) departure.recordVote();
 
-  // If we exited as a voter, the others might never have a majority again, so we wait even past the
-  // deadline. We don't wait if we are switching to another cluster (R11), because all members are
-  // abandoning this one.
+  // If the others need our vote, we wait even past the deadline, or they might never have a
+  // majority again. That doesn't apply when we switch clusters, since they abandon this one too
+  // (R11).
   const isBeforeDeadline = step.now < plan.deadline;
   const isVoteNeeded = plan.exit === 'left' && departure.hadVote && othersRemain(components);
   const mayWait = isBeforeDeadline || isVoteNeeded;
@@ -149,8 +149,8 @@ export function prepareExit(
     return !mayWait;
   }
 
-  // A sole voter may be making us a voter too, and would then have no majority without us. So we
-  // ask it to end our session, and stay until the cluster state shows that, or until the deadline.
+  // The only voter may be about to give us a vote, and would then have no majority without us. So
+  // we ask it to end our session, and stay until it has done so or the deadline passes.
   const { session } = self;
   const hasSoleVoter = clusterState.voters.length === 1;
   if (hasSoleVoter && isBeforeDeadline && self.state.isQuorate && session !== null) {
@@ -160,7 +160,7 @@ export function prepareExit(
   return isAdoptedByMajority(self, components) || !mayWait;
 }
 
-/** Whether other members are still here or expected back, and so need our vote or a successor. */
+/** Whether other members are still here or expected back. */
 function othersRemain({ members, replica }: ClusterComponents): boolean {
   const { clusterState, voterIds } = replica;
   const hasLeft = (id: NodeId): boolean =>

@@ -6,8 +6,8 @@
 //
 // The order matters. First the agent stops being quorate, so that no client is told that it still
 // holds a lock. Then it stops its heartbeats, and has all workloads killed within `stopMs`. Neither
-// step waits for the disk, which may be the very thing that hangs. The `fenced` event, which starts
-// the user's hooks, does wait until the reason for the fence is on disk.
+// step waits for the disk, which may be what hangs. The `fenced` event, which starts the user's
+// hooks, normally waits until the reason for the fence is on disk.
 //
 // A fence is never called off, even if the network heals a moment later. lifecycle.ts asks for a
 // new session once the workloads are dead.
@@ -34,8 +34,8 @@ export class Fence {
   #isDonePending = false;
   /**
    * Whether we lost the lease because we are leaving, and asked the voters to end our session
-   * (departure.ts). We then emit neither `fenced` nor `fence-done`: our work has already stopped,
-   * and the events would page somebody for a planned change.
+   * (departure.ts). Our work has already stopped then. We emit neither `fenced` nor `fence-done`,
+   * which would page somebody for a planned change.
    */
   #hasLeft = false;
 
@@ -87,7 +87,7 @@ export class Fence {
     if (reason !== 'storage') step.persist((later) => this.emitFenced(later));
   }
 
-  /** Orders agent/driver.ts to stop our session's workloads. A stop or a leave uses this too. */
+  /** Orders agent/driver.ts to stop our session's workloads, for a fence, a stop or a leave. */
   stopWorkloads({ stopMs }: Timings, step: Step): void {
     this.dyingSession = this.#self.sessionNumber;
     step.addEffect({ kind: 'stop-workloads', sessionNumber: this.dyingSession, stopMs });
@@ -108,8 +108,7 @@ export class Fence {
   }
 
   /**
-   * Emits `fence-done`. If the workloads have died before the disk write finished, the event is
-   * held back until `fenced` has been emitted.
+   * Emits `fence-done`. If `fenced` is still waiting for the disk, this event waits to follow it.
    */
   emitFenceDone(step: Step): void {
     if (this.#hasLeft) return;

@@ -1,4 +1,4 @@
-// Decides when this agent is quorate, and when it fences itself (R4), leaves or recovers a cluster.
+// Decides when this agent is quorate, and when it fences itself, leaves or recovers a cluster.
 
 export {
   type ClusterComponents,
