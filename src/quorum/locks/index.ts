@@ -1,4 +1,4 @@
-// Decides which locks this agent holds, and which host gets a free one (R8).
+// Decides which locks this agent holds, and which host gets a free one (R8 in RULES.md).
 
 export { groupByLock, lockChanges } from './choose-leader-and-holders.ts';
 export { OwnLocks } from './own-locks.ts';

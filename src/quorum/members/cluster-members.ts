@@ -1,14 +1,14 @@
-// Tracks the processes in our own cluster: those with a session, and those that have introduced
-// themselves and are waiting for one. The member list (membership/) is wider, and also has
-// gossip-only hosts and those of other clusters.
+// Tracks the processes in our own cluster: those with a session, and those that are waiting for
+// one. The *member list* (membership/) is wider: it also has gossip-only hosts and other clusters.
 //
 // One id can belong to two processes. Suppose voter A hangs and is restarted, or somebody boots a
 // copy of its disk. If we listened to both, A would have two votes. So each id has one *holder*,
-// and any other process with that id is a *duplicate*. A duplicate takes over once the holder has
-// ended or has been silent for T_fail, or when the voters give the duplicate a session (R6).
+// and any other process with that id is a *duplicate*. A duplicate normally takes over once the
+// holder has ended or has been silent for T_fail, or when it gets a session (R6 in RULES.md).
 //
-// T_fail (`failMs`) is the time after which the voters may end a silent session. An operator's
-// *failover delay* lengthens that wait and every lease, and the *base lease* is a lease without it.
+// T_fail (`failMs`) is the silence after which the voters may end a session. An operator's
+// *failover delay* lengthens that wait and every lease. The *base lease* is a lease without the
+// delay.
 
 import { assert } from '../../base/pure/assert.ts';
 import { type Incarnation, keyOf, sameIncarnation } from '../../base/pure/hash.ts';
@@ -33,14 +33,13 @@ import { ClusterMember } from './cluster-member.ts';
 const OVERDUE_FACTOR = 0.75;
 
 const HOUR_MS = 3_600_000;
-/** How long users still see a host in the member list, depending on how its session has ended. */
+/** How long users still see a host after its session has ended, by the kind of end. */
 const LISTED_AFTER_END_MS: Readonly<Record<Exclude<End, 'fenced'>, number>> = {
   silent: 24 * HOUR_MS,
   stopped: HOUR_MS,
   left: HOUR_MS,
 };
 
-/** Whether a host's session differs from the one it had in the previous cluster state. */
 export function hasSessionChanged(session: Session, previous: Session | undefined): boolean {
   return (
     previous?.number !== session.number ||
@@ -61,13 +60,13 @@ export class ClusterMembers {
   /** The holders and the duplicates, keyed by `keyOf(incarnation)`. */
   readonly #byIncarnation = new Map<string, ClusterMember>();
   /**
-   * Processes whose id is held by another. They have no vote while they wait for a session. A
-   * holder that was displaced also stays here until its session ends.
+   * Processes whose id is held by another. They have no vote. A displaced holder stays here too
+   * while its session is open.
    */
   readonly #duplicates = new Set<ClusterMember>();
   /** When we learned that each host's last session had ended. */
   readonly #endedAt = new Map<NodeId, MonotonicMs>();
-  /** Hosts that were already talking to us again when we learned that they were declared failed. */
+  /** Hosts that we could already hear again when we learned that they had been declared failed. */
   readonly #backWhenDeclaredFailed = new Set<NodeId>();
   #ownMember: ClusterMember | null = null;
   /** The cache behind `others`. Adding or removing a member resets it to null. */
@@ -121,12 +120,12 @@ export class ClusterMembers {
   }
 
   /**
-   * Whether a member has been silent for so long that it may have failed. This is a fixed timeout,
-   * since no decision of the quorum may depend on the failure detector's estimates.
+   * Whether a member has been silent for so long that it may have failed. The timeout is fixed,
+   * because no decision of the quorum may depend on the failure detector's estimates.
    *
-   * While we have a lease, we normally return false, because our cluster state is current and will
-   * show a failure after T_fail. We go by the timeout if we have no lease, since the state may then
-   * be stale, or if a failover delay makes the state show failures late (R13).
+   * While we have a lease, we normally return false: our cluster state is current, and will show a
+   * failure after T_fail. The timeout applies if we have no lease, or if a failover delay makes the
+   * state show failures late (R13).
    */
   isOverdue(member: ClusterMember, now: MonotonicMs): boolean {
     const { id, clusterState, state, hasBaseLease } = this.#self;
@@ -148,14 +147,14 @@ export class ClusterMembers {
   }
 
   /**
-   * Returns how much longer some silent member may still be using its lease, thanks to the failover
-   * delay (R13). Returns 0 if there is no such delay.
+   * Returns how much longer a silent member may still have a lease because of the failover delay
+   * (R13). Returns 0 if there is no delay, or nobody is silent.
    */
   silentLeaseLeftMs(now: MonotonicMs): number {
     const extraMs = extraWaitOf(this.#self.clusterState);
     if (extraMs === 0) return 0;
-    // When we are cut off, our base lease ends before anybody is overdue. So without that lease, we
-    // use a shorter timeout.
+    // When we are cut off, we lose our base lease before any member is overdue. From then on, half
+    // a lease of silence is enough.
     const isSilent = (member: ClusterMember): boolean =>
       this.#self.hasBaseLease
         ? this.isOverdue(member, now)
@@ -204,7 +203,7 @@ export class ClusterMembers {
       .filter((address) => address !== null);
   }
 
-  /** Adds ourselves, and the processes with open sessions, none of which we have heard yet. */
+  /** Adds ourselves, and every process that has an open session. */
   begin(step: Step): void {
     const { id, incarnation, info, clusterState } = this.#self;
     this.#ownMember = new ClusterMember(id, incarnation, info, this.#list, step.now);
@@ -230,7 +229,7 @@ export class ClusterMembers {
       const session = this.#sessionOf(member);
       member.session = session;
 
-      // This packet is stale: a live process would know by now that its session has ended.
+      // A live process would know by now that its session has ended, so such a hello is stale.
       const isStale = session !== null && session.end !== null && endedSession < session.number;
       if (isStale) return step.drop('stale-hello');
 
@@ -246,29 +245,28 @@ export class ClusterMembers {
   }
 
   /**
-   * Whether this duplicate may become the holder of its id. Having an open session isn't enough:
-   * with a failover delay, the session stays open long after another process has begun to vote
-   * under that id (R13).
+   * Whether this duplicate may become the holder of its id. An open session isn't enough: a
+   * failover delay can keep it open long after another process has begun to vote (R13).
    */
   #mayTakeOverId(
     { id, endedSession, hasSession, hasLostVote }: ClusterMember,
     now: MonotonicMs,
   ): boolean {
-    // The duplicate's session would let it vote at once, without knowing what another process has
-    // promised under its id.
+    // Another process may have voted under this id. With its open session, the duplicate would vote
+    // at once, without knowing what that process has promised.
     if (hasSession && hasLostVote) return false;
     const holder = this.#byId.get(id);
     if (holder === undefined || holder.hasAnnouncedExit) return true;
-    // After a restart of the whole cluster, the holder may be a process that we only know from our
-    // stored state. If the new process reports that holder's session as over, it needn't wait.
+    // After a restart of the whole cluster, we may know the holder only from our stored state. The
+    // duplicate needn't wait if it reports that the holder's session is over.
     const hasEndedCleanly = endedSession >= (holder.session?.number ?? 0);
     if (hasEndedCleanly && !this.#wasAliveSinceStart(holder)) return true;
     return now - Math.max(holder.knownAliveAt, this.#startedAt) >= this.#timings.failMs;
   }
 
   /**
-   * Bars the duplicates of a voter's id from taking the vote back with an old session (R6). Call
-   * this before telling `member` whether its id is free, because it may start voting on our answer.
+   * Keeps the duplicates of this voter from taking its vote back with an old session (R6). Call
+   * this before telling `member` that its id is free, because it may then start voting.
    */
   revokeVotesOfDuplicates(member: ClusterMember): void {
     if (!this.holdsId(member) || !isVoter(this.#self.clusterState, member.id)) return;
@@ -287,15 +285,15 @@ export class ClusterMembers {
     }
     const holder = this.#byId.get(member.id);
     if (holder === undefined || !this.#wasAliveSinceStart(holder)) return 'unclear';
-    // We go by the holder's own counter, because merely learning of its session doesn't prove that
-    // it still runs. A wrong `in-use` is costly: a restarted voter that is mistaken for a copy
-    // gives up its state directory for good.
+    // We use the holder's own counter: learning of its session doesn't prove that it still runs. A
+    // wrong `in-use` is costly, because a restarted voter would take itself for a copy, and give up
+    // its state directory for good.
     const heardAt = this.#list.get(holder.incarnation)?.sentAtByCounter ?? LONG_AGO;
     return now - heardAt < this.#timings.failMs ? 'in-use' : 'unclear';
   }
 
   /**
-   * Whether the member has been alive since we started. Gossip also reports older signs of life.
+   * Whether the member's last sign of life is from after our start. Gossip reports older ones too.
    */
   #wasAliveSinceStart({ knownAliveAt }: ClusterMember): boolean {
     return knownAliveAt >= this.#startedAt;
@@ -311,7 +309,7 @@ export class ClusterMembers {
     return this.#endedAt.get(id);
   }
 
-  /** Whether users still see this session's host in the member list. */
+  /** Whether users still see this session's host in `quorate members`. */
   isListed({ id, end }: Session, now: MonotonicMs): boolean {
     return (
       end === null ||
@@ -349,8 +347,8 @@ export class ClusterMembers {
   }
 
   /**
-   * Removes a host's dead processes from the member list, once the cluster state no longer has the
-   * host under this name. Otherwise they would reappear as hosts without a session.
+   * Removes a host's dead processes from the member list after its session was renamed or dropped.
+   * Otherwise they would reappear as hosts without a session.
    */
   #unlistDeadProcesses({ id, name, incarnation }: Session, now: MonotonicMs): void {
     for (const listed of this.#list.named(name)) {
@@ -362,10 +360,9 @@ export class ClusterMembers {
   /**
    * Removes a replaced process from the member list, unless we have heard it since we started.
    *
-   * After a restart, we list the processes in our stored cluster state and assume that they're
-   * alive. If one was replaced while we were down, it would pass for a host that has just come
-   * back. Users would see `alive` instead of its successor's `failed` or `stopped`, until our
-   * probes time out.
+   * After a restart, we assume that the processes in our stored cluster state are alive. If one was
+   * replaced while we were down, it would look as if its host had come back. Until our probes time
+   * out, users would see `alive` for a host that has failed or stopped.
    */
   #unlistIfNeverHeard({ incarnation }: Session): void {
     const listed = this.#list.get(incarnation);
@@ -377,8 +374,8 @@ export class ClusterMembers {
     const { id, end } = session;
     if (end !== null) this.#endedAt.set(id, step.now);
     const member = this.ofIncarnation(session.incarnation);
-    // We only count the process as running again if we have lately heard it directly, because a
-    // gossiped counter can look seconds younger than it is.
+    // Only a recent direct packet shows that the process is running again. A gossiped counter can
+    // look seconds younger than it is.
     const listed = this.#list.get(session.incarnation);
     const isBack =
       member !== undefined &&
@@ -466,7 +463,7 @@ export class ClusterMembers {
     this.#others = null;
   }
 
-  /** Reports our own stop or leave, since we'll have exited before the cluster state shows it. */
+  /** Emits the event for our own stop or leave. We exit before the cluster state shows it. */
   emitOwnEnd(how: 'stopped' | 'left', step: Step): void {
     const { id, info, sessionNumber } = this.#self;
     const { name, address } = info;

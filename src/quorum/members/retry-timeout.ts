@@ -1,12 +1,11 @@
-// Decides how long to wait for the voters before a message is sent again (R3).
+// Decides how long to wait for the voters before a message is sent again (R3 in RULES.md).
 //
 // A fixed timeout mistakes a slow answer for a lost one. If the voters take 600 ms to answer and
-// host A repeats itself every 125 ms, it sends everything five times, and then asks the others to
-// forward it as well. When the answers are slow because the hosts are short of CPU, the extra
-// packets slow them down further, and the cluster never recovers.
+// host A retries every 125 ms, A sends everything five times. If the answers are slow for lack of
+// CPU, the extra packets slow them down further, and the cluster never recovers.
 //
 // So the timeout is the time that a majority has lately taken to answer, plus a margin, as in TCP
-// (RFC 793). Heartbeats provide the measurements. An acknowledgement names the heartbeat that it
+// (RFC 793). We measure it with heartbeats. Each acknowledgement names the heartbeat that it
 // answers, so packet loss doesn't inflate the measurements, and a lossy LAN keeps its quick
 // retries.
 
@@ -16,14 +15,14 @@ import type { ClusterMember } from './cluster-member.ts';
 /** The timeout is this multiple of the round trip, to allow for slightly slower answers. */
 const MARGIN_FACTOR = 1.25;
 /**
- * The longest timeout, in heartbeat intervals. Beyond that the lease is about to run out, and a
- * detour through other members may be faster than the direct route.
+ * The cap on the measured timeout, in heartbeat intervals. Waiting longer would risk the lease, and
+ * a relay through other members may be faster than the direct route.
  */
 const TIMEOUT_HEARTBEATS_MAX = 1.25;
 
 export class RetryTimeout {
   readonly #timings: Timings;
-  /** The round trip to the slowest voter of the fastest majority. 0 until it is measured. */
+  /** How long it takes until a majority has answered, smoothed. 0 until it is measured. */
   #majorityRoundTripMs = 0;
   #latestRoundTripMs = 0;
 
@@ -46,9 +45,8 @@ export class RetryTimeout {
   }
 
   /**
-   * Updates the estimates after a voter has answered the heartbeat sent at `sentAt`. `needed` is
-   * how many of `voters` must answer for a majority. Voters that have fallen silent don't count,
-   * however fast they once were.
+   * Updates the estimates after a voter has answered the heartbeat sent at `sentAt`. Voters that
+   * have been silent for a whole lease don't count, however fast they once were.
    */
   update(voters: readonly ClusterMember[], needed: number, sentAt: number): void {
     const answering = voters.filter(

@@ -1,5 +1,5 @@
-// Works out how much a process may send to the voters (R14). membership/spreading/budget.ts says
-// why there is a limit.
+// Works out how much a process may send to the voters (R14 in RULES.md).
+// membership/spreading/budget.ts says why there is a limit.
 //
 // Gossip spreads evenly over the cluster, but everybody's heartbeats go to the same few voters, so
 // that traffic has a budget of its own. We count it in *rounds* per heartbeat interval, where a
@@ -11,21 +11,20 @@ import type { Allowance } from '../../membership/index.ts';
 /** The rounds for regular heartbeats. This is just over 1 because jitter sends them a bit early. */
 const REGULAR_ROUNDS = 1.05;
 /**
- * The spare rounds, for retries and relays. A process without a lease gets few: it has no lease to
- * save, and its retries would only keep overloaded voters from recovering.
+ * The spare rounds, for retries and relays. A process without a lease gets few, because its retries
+ * would save no lease, and would keep overloaded voters from recovering.
  */
 const SPARE_ROUNDS = { withLease: 1.95, withoutLease: 0.2 };
-/** The spare rounds only shrink once `health` is below this, because retries save leases. */
+/** The spare rounds shrink only below this `Conditions.health`, because retries save leases. */
 const FULL_SPARE_HEALTH_MIN = 1 / 4;
 /**
- * Small clusters get *extra rounds*, which let a host try every route at once. If all hosts do
- * that, a voter's load grows with the square of their number. So we divide this constant by that
- * square, which gives 16 rounds for five hosts, and 1 for twenty.
+ * A host gets this / hosts² *extra rounds*, to try every route at once: 16 with five hosts, and 1
+ * with twenty. We divide by the square because a voter's load grows that fast if all hosts do so.
  */
 const SMALL_CLUSTER_ROUNDS = 400;
 /**
- * A voter counts at most this many hosts, so it keeps some extra rounds even in a large cluster. It
- * needs them more than others, because every lease depends on the voters keeping theirs.
+ * A voter uses at most this host count, so it keeps some extra rounds in a large cluster. It needs
+ * them most, because every lease depends on the voters keeping theirs.
  */
 const VOTER_HOST_COUNT_MAX = 9;
 /** How many rounds can be saved up, in addition to the extra rounds. */

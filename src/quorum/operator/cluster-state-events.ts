@@ -38,8 +38,8 @@ export class LeaderEvents {
 }
 
 /**
- * Emits an event for each lock that a new version has changed. A new holder of the leader lock is
- * left to `LeaderEvents`.
+ * Emits an event for each lock that a new version has changed, except for the leader lock (see
+ * `LeaderEvents`).
  */
 export function emitLockEvents(
   { clusterState, before }: Adoption,
@@ -80,9 +80,9 @@ export function emitLockEvents(
 }
 
 /**
- * Returns whether a host's session has ended other than by a clean stop or leave. An agent that
- * stops or leaves releases its locks first, but the voters may decide the release and the session's
- * end in one version, and that must not look like a failover.
+ * Returns whether a host has lost its session, as opposed to stopping or leaving cleanly. A clean
+ * exit can release its locks and end its session in one version, which must not look like a
+ * failover.
  */
 function hasLostSession(id: NodeId, before: ClusterState, after: ClusterState): boolean {
   const number = openSessionOf(before, id)?.number;

@@ -1,15 +1,13 @@
-// Carries out the commands that reach the quorum layer (`Command` in input.ts), and answers each of
-// them exactly once.
+// Carries out each `Command` (input.ts) that reaches the quorum layer, and answers it exactly once.
 //
 // Suppose an operator stops a service, is told "done" as soon as the request is sent, and starts
 // working on its disk. If the request was lost, the service is still running. So for a change to
-// the cluster state, "done" means that a decided version shows the change (I12). When we can't
-// tell, we answer `not-confirmed`, which says that the change may still happen.
+// the cluster state, "done" means that a decided version shows the change (I12 in RULES.md). When
+// we can't tell, we answer `not-confirmed`: the change may still happen.
 //
-// Each command comes with a *ticket*, a number that its answer repeats. A method here returns
-// either the answer, or null if the answer comes later. The command then waits in `#pending`, which
-// we check after each step. The exceptions are `leave`, `stop` and `recover`, whose later answers
-// come from lifecycle/.
+// Each command comes with a *ticket*, a number that its answer repeats. A handler returns the
+// answer, or null if the answer comes later. The command then waits in `#pending`, except for
+// `leave`, `stop` and `recover`, which lifecycle/ answers.
 
 import { assertNever } from '../../base/pure/assert.ts';
 import type { Address, NodeId } from '../../base/pure/ids.ts';
@@ -71,7 +69,7 @@ const UNCONFIRMED = refused(
   'no majority of the voters has confirmed this, but it may still happen',
 );
 
-/** How long we wait for a change, in base intervals. Voters remember a request just as long. */
+/** How long we wait for a change, in sixths of a lease. Voters remember a request just as long. */
 const CHANGE_TIMEOUT_INTERVALS = 60;
 
 interface PendingCommand {
@@ -89,7 +87,6 @@ export class CommandHandler {
   readonly #self: LocalNode;
   readonly #lifecycle: Lifecycle;
   readonly #membership: Membership;
-  /** The commands that haven't been answered yet. */
   #pending: PendingCommand[] = [];
 
   constructor(self: LocalNode, lifecycle: Lifecycle, membership: Membership) {
@@ -104,12 +101,12 @@ export class CommandHandler {
     if (result !== null) step.completeCommand(ticket, result);
   }
 
-  /** Returns whether both the voters and the failover delay would let this agent leave now. */
+  /** Returns whether this agent could leave now, given the voters and the failover delay. */
   mayLeave(time: StepTime): boolean {
     return this.#delayedLeaveRefusal(time) === null && this.#lifecycle.mayLeave(time.now);
   }
 
-  /** Returns a refusal if we vote, and the failover delay won't let the voters change in time. */
+  /** Returns a refusal if we are a voter, and the failover delay blocks a change of the voters. */
   #delayedLeaveRefusal(time: StepTime): CommandResult | null {
     const components = this.#self.isMember ? this.#lifecycle.components : null;
     return components?.replica.isVoter ? failoverDelayRefusal(components, time) : null;
@@ -181,8 +178,8 @@ export class CommandHandler {
       return gossipOnlyRefusal(info.name);
     }
 
-    // Without a majority, we refuse to change a setting or an entry. The change could only take
-    // effect later, when it may no longer be wanted.
+    // Without a majority, we refuse changes to the cluster state's settings and entries. They could
+    // only take effect later, when they may no longer be wanted.
     const mayChange = components !== null && canChangeClusterState;
     switch (command.kind) {
       case 'leave':
@@ -250,7 +247,7 @@ export class CommandHandler {
     }
   }
 
-  /** R8: requests, releases or moves a lock. */
+  /** Requests, releases or moves a lock (R8). */
   #handleLockCommand(
     ticket: number,
     command: LockCommand,
@@ -307,15 +304,14 @@ export class CommandHandler {
       return refused('not-waiting', `${to} is not waiting for the lock ${lock}`);
     }
 
-    // Of several holders, we move the one that has had the lock the longest.
+    // If the lock has several holders, we ask the one that has held it the longest.
     const [oldest] = (clusterState?.assignments ?? [])
       .filter((assignment) => assignment.lock === lock)
       .sort((a, b) => a.token - b.token);
     if (oldest === undefined) return refused('not-held', `nobody holds the lock ${lock}`);
     const { id, slot, token } = oldest;
     if (id === this.#self.id) {
-      // `yield` returns false if we no longer hold the lock. In that case we are already releasing
-      // it (R8), so the answer is the same.
+      // If `yield` returns false, we are already releasing the lock (R8), so we're done either way.
       locks.yield({ kind: 'yield', isAnswer: false, lock, slot, token, next });
       return DONE;
     }
@@ -331,9 +327,9 @@ export class CommandHandler {
   }
 
   /**
-   * Writes or removes an *entry*, a small named value in the cluster state, such as the mark on a
-   * drained host (R9). We do so even if the entry already seems to have this value, because our
-   * copy may be stale, and another operator may have changed the entry a moment ago.
+   * Writes or removes an *entry*: a small named value in the cluster state, such as the mark on a
+   * drained host (R9). We ask even if the entry seems to have this value already, because our copy
+   * may be stale.
    */
   #changeEntry(
     ticket: number,
@@ -383,10 +379,11 @@ export class CommandHandler {
   /**
    * Writes the entry for a stop or drain, whatever the entry held before (R9).
    *
-   * Suppose our cluster state is stale: `web` was stopped in version 11 and started again in 12,
-   * and we're still at 10. If we asked to stop it now, we would take version 11 for our own success
-   * while `web` is running. So we first learn a majority's version, and catch up to it. Every later
-   * version was the newest at some point after the command began, so it is safe to answer from it.
+   * Our cluster state may be stale. Suppose we're at version 10, and `web` was stopped in 11 and
+   * started again in 12. If we asked to stop it now, we would mistake version 11 for our own
+   * success while `web` is running. So we first learn a majority's version, and catch up to it. Any
+   * later version is recent enough to answer from: it was the newest at some time during this
+   * command.
    */
   #writeOrder(
     ticket: number,
@@ -404,8 +401,8 @@ export class CommandHandler {
       if (request !== null && isSettled(request, clusterState)) {
         if (!isOverruled(request, clusterState)) return DONE;
         if (entryOf(clusterState, entry.namespace, entry.name) !== null) return OVERRULED;
-        // The entry doesn't exist, so nobody has overruled us. A request to create an entry is also
-        // void if any other entry was removed meanwhile (`lastRemovalVersion`), so we retry.
+        // The entry doesn't exist, so nobody has overruled us. Removing any entry also voids a
+        // request to create one (see `lastRemovalVersion`), so we retry.
         request = null;
       }
       if (isConfirmed()) {
@@ -426,7 +423,7 @@ export class CommandHandler {
     );
   }
 
-  /** R13: sets the failover delay, permanently or for `forMs`. */
+  /** Sets the failover delay, permanently or for `forMs` (R13). */
   #setFailoverDelay(
     ticket: number,
     { ms, forMs }: Extract<Command, { readonly kind: 'failover-delay' }>,
@@ -467,8 +464,8 @@ export class CommandHandler {
   }
 
   /**
-   * R7: adds or removes a voter. This may take a while, because two changes of the voters have to
-   * be a minimum time apart (T_reconfig).
+   * Adds or removes a voter (R7). This may take a while, because changes of the voters have to be a
+   * minimum time apart.
    */
   #changeVoters(
     ticket: number,
@@ -514,8 +511,8 @@ export class CommandHandler {
   }
 
   /**
-   * Removes a host that is gone. A host that has changed its role may be both a gossip-only member
-   * and in the cluster state, so we check both.
+   * Removes a host that is gone. After a change of role, it may be both a gossip-only member and in
+   * the cluster state, so we check both.
    */
   #forget(
     ticket: number,
@@ -567,8 +564,8 @@ export class CommandHandler {
       if (refusal !== null) return refusal;
     }
 
-    // A host that is gone for good needn't stay drained. We only ask for that after the last
-    // refusal, because a refused command must change nothing (I12).
+    // A host that is gone for good needn't stay drained. Keep this below the refusals, because a
+    // refused command must change nothing (I12).
     const drained = entryOf(clusterState, 'drained', name);
     if (drained !== null && session?.end !== null) {
       paxos.request(
@@ -581,8 +578,8 @@ export class CommandHandler {
       // Gossip-only members never see the cluster state, so we also tell them through gossip.
       if (session?.end === 'silent') {
         const failed = this.#membership.list.get(session.incarnation);
-        // The host's goodbye may have reached us late. A dismissal would overwrite it, so we only
-        // dismiss a host that is merely silent.
+        // If the host's own announcement of its exit has arrived late, `dismiss` would overwrite
+        // it. So we only dismiss a host that is merely silent.
         const isSuspect = failed?.isLive === false && failed.departed === null;
         if (isSuspect) this.#membership.dismiss(failed, step);
       }
@@ -595,7 +592,7 @@ export class CommandHandler {
 }
 
 /**
- * R9: returns whether the cluster state shows a conflicting change instead of this settled request.
+ * Returns whether a conflicting change has won over this request. Call it once `isSettled` (R9).
  */
 function isOverruled(request: ChangeRequest, clusterState: ClusterState): boolean {
   if (request.kind === 'failover-delay') {
@@ -610,15 +607,13 @@ function isOverruled(request: ChangeRequest, clusterState: ClusterState): boolea
   return (entryOf(clusterState, namespace, name)?.value ?? null) !== value;
 }
 
-/** Returns whether this entry is an *order*: an operator's stop of a lock or drain of a host. */
 function isOrder({ namespace }: Pick<EntryChange, 'namespace'>): boolean {
   return namespace === 'stopped' || namespace === 'drained';
 }
 
 /**
- * R13: returns a refusal if the failover delay would hold up a request for longer than the voters
- * remember it, or else null. `removed` is the host to forget. Without it, the request is for a
- * change of the voters.
+ * Returns a refusal if the failover delay would hold up a request until the voters have forgotten
+ * it (R13). The request is to remove `hostToForget` if given, or else to change the voters.
  */
 function failoverDelayRefusal(
   components: ClusterComponents,
