@@ -8,9 +8,9 @@
 // that setpriv is installed.
 //
 // We find the descendants through the command's Unix session and, if we can create one, its own
-// cgroup. A daemon leaves the session with `setsid`, but stays in the cgroup. A login (`su -` under
-// systemd) leaves both, and so does work that is handed to a container engine (escapes.ts). A
-// cgroup also lets the kernel drop the command's packets once the lease has ended
+// cgroup. A daemon leaves the session with `setsid`, but stays in the cgroup. We can't track a
+// login (`su -` under systemd) or a container, because they leave both (escapes.ts). A cgroup also
+// allows a *kernel fence*, which drops the command's packets once the lease has ended
 // (kernel-fence.ts).
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
@@ -68,7 +68,7 @@ export interface WorkloadContext {
   readonly onEnd: (end: ChildEnd) => void;
   /** Called if the command could not be started. */
   readonly onFailure: (reason: string) => void;
-  /** Called if the command has lost its guard, or the guard had to kill it because `run` didn't. */
+  /** Called if the guard fails, or if it had to kill the command because `run` didn't. */
   readonly onUnguarded: (reason: string) => void;
   /** Called if the service is running, but has failed its health check or lost its address. */
   readonly onUnhealthy: (reason: string) => void;
@@ -79,11 +79,11 @@ export type StartChild = (
   context: WorkloadContext,
 ) => ChildGroup;
 
-/** The means of containing a command that this host offers. */
+/** What this host offers to keep a command from outliving its lease. */
 export interface HostFeatures {
-  /** The program that has the kernel kill the command when `run` dies, or null if there is none. */
+  /** The program that makes the kernel kill the command when `run` dies, or null if missing. */
   readonly deathSignalTool: string | null;
-  /** The cgroup under which we create one for each command, or null if we can't. */
+  /** The parent of the commands' cgroups, or null if we can't create cgroups. */
   readonly cgroup: string | null;
   readonly kernelFence: KernelFence;
 }
@@ -144,14 +144,13 @@ function newCgroupPath(parent: string): string {
   return join(parent, `quorate-run-${randomUUID()}`);
 }
 
-// The *gate* is a shell that holds the command back until we write to descriptor 3. `$0` is the pid
-// of `run`. If that is no longer the shell's parent, `run` has died, and the command must not
-// start.
+// The *gate* is a shell that starts the command once we write to descriptor 3. It first checks that
+// `run` (pid `$0`) is still its parent, and so still alive.
 const GATE_SCRIPT = `read -r _ <&3 && [ "$PPID" = "$0" ] && exec "$@" 3<&-`;
 
 // The script with which the guard kills the group. Processes can fork while others are being
-// killed, so it makes several passes. The early ones don't sleep, and kill with shell builtins,
-// because no program can be started during a fork bomb. See `readProcess` for the fields of a stat
+// killed, so it makes several passes. During a fork bomb, no program can be started, so it kills
+// with shell builtins, and the early passes don't run `sleep`. `readProcess` explains the stat
 // file.
 const KILL_SCRIPT = `[ "$cgroup" ] && echo 1 >"$cgroup/cgroup.kill"
 kill -s KILL -- "-$session"
@@ -167,9 +166,8 @@ for pause in 0 0 0 0 0 1 1 1 1 1; do
   [ $pause = 0 ] || sleep $pause
 done`;
 
-// The kill script for a guard that runs in Node. During a fork bomb, such a guard couldn't start a
-// shell for `KILL_SCRIPT`, so it first kills the cgroup and the process group itself. It carries on
-// if either step fails.
+// The kill script for a guard that runs in Node. It kills the cgroup and the process group itself
+// before it runs `KILL_SCRIPT`, because a fork bomb may keep a shell from starting.
 const NODE_KILL_SCRIPT = `const { cgroup, session } = process.env;
 try { if (cgroup) require('node:fs').writeFileSync(cgroup + '/cgroup.kill', '1'); } catch {}
 try { process.kill(-session, 'SIGKILL'); } catch {}
@@ -227,7 +225,7 @@ const SHELLS = ['sh', 'ash', 'bash', 'busybox', 'dash', 'ksh', 'zsh'];
 /** Daemons that gpg and ssh start to hold their keys. They never exit by themselves. */
 const HELPER_DAEMONS = ['dirmngr', 'gpg-agent', 'keyboxd', 'scdaemon', 'ssh-agent'];
 
-/** A command's group. The constructor spawns the gate, which later becomes the main process. */
+/** A command's group. The constructor spawns the gate (`GATE_SCRIPT`), which execs the command. */
 class CommandGroup implements ChildGroup {
   readonly #cgroup: string | null;
   readonly #kernelFence: KernelFence;
@@ -235,9 +233,7 @@ class CommandGroup implements ChildGroup {
   readonly #child: ChildProcess;
   #guard: DeadlineGuard | null = null;
   #isGuardKilling = false;
-  /**
-   * Whether the main process has had SIGTERM, and the others are to get it once that has exited.
-   */
+  /** Whether we must send SIGTERM to the other processes once the main one has exited. */
   #areOthersOwedSigterm = false;
   /**
    * The pid of a process that was alive at the last check. While it lives, `isGone` needn't search
@@ -264,7 +260,7 @@ class CommandGroup implements ChildGroup {
       });
       this.#child.once('error', (error) => context.onFailure(error.message));
       this.#child.once('exit', (code, signal) => {
-        // Wait for pending I/O, so that we first read the guard's report if it killed the command.
+        // If the guard killed the command, its report may still be in the pipe. Read that first.
         setImmediate(() => {
           if (signal === 'SIGKILL' && this.#isGuardKilling) context.onUnguarded(PAUSED_REASON);
           if (this.#areOthersOwedSigterm) this.signal('SIGTERM');
@@ -328,17 +324,17 @@ class CommandGroup implements ChildGroup {
       try {
         process.kill(-group, name);
       } catch {
-        // The group is empty, or now belongs to another user. `isGone` tells the two apart.
+        // The process group is empty, or belongs to another user. `isGone` tells the two apart.
       }
     }
   }
 
   /**
-   * Sends SIGTERM to the main process, and to the others once it has exited. Otherwise Celery's
-   * workers would die in mid-task, and a server under tini would get the signal twice.
+   * Sends SIGTERM to the main process, and to the others once it has exited. Signaling all at once
+   * would kill Celery's workers in mid-task, and a server under tini would get the signal twice.
    *
-   * If the main process may be a shell, all processes get SIGTERM at once, because a shell doesn't
-   * pass the signal on, and may wait for its child.
+   * The exception is a main process that may be a shell. A shell doesn't pass the signal on, and
+   * may wait for its child, so we then signal all processes.
    */
   terminate(): void {
     const { pid, exitCode, signalCode } = this.#child;
@@ -378,7 +374,8 @@ class CommandGroup implements ChildGroup {
     if (survivor !== null && survivor.session === pid && !survivor.isDead) return false;
     const processes = this.#processes();
     this.#survivorPid = processes.find(({ isDead }) => !isDead)?.pid ?? null;
-    // In a container whose PID 1 doesn't reap them, zombies stay forever. They are harmless.
+    // Zombies count as gone. They are harmless, and stay forever if a container's PID 1 doesn't
+    // reap them.
     if (processes.length > 0) return processes.every(({ isDead }) => isDead);
 
     // We found no process, but there may be no /proc to search. So we probe the process group.

@@ -1,6 +1,6 @@
-// Builds the API's view of the failover delay: what it costs, and what it's holding up (R13). An
-// operator sets that delay to ride out network outages. It lengthens every lease, and also the
-// voters' wait before they declare a silent host failed.
+// Builds the API's view of the failover delay (R13 in RULES.md). An operator sets this delay to
+// ride out network outages. It lengthens every lease, and also the voters' wait before they declare
+// a silent host failed. The view shows what the delay costs and what it is holding up.
 
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import { type ClusterState, extraWaitOf, majorityOf } from '../cluster-state-types.ts';
@@ -38,9 +38,9 @@ export function failoverDelayOf(
 }
 
 /**
- * Returns how long until a majority of the voters is willing to end a session or change the voters,
- * or 0 if we hear no majority. Their waits differ, because a voter that restarts begins its wait
- * again.
+ * Returns how long until a majority of the voters has finished the wait that applies to all
+ * sessions (`blanketWaitLeftMs`). Returns 0 if we hear no majority. The waits differ, because a
+ * voter that restarts begins again.
  */
 function majorityWaitMs(
   clusterState: ClusterState,
@@ -59,8 +59,8 @@ function majorityWaitMs(
 }
 
 /**
- * Returns the silent hosts with open sessions, and when those sessions will end. If we have never
- * heard a host, we count its silence from our own start, which gives the latest possible time.
+ * Returns the silent hosts with open sessions, and when those sessions will end. For a host that we
+ * have never heard, we assume that the silence began when we started.
  */
 function silentHosts(
   clusterState: ClusterState,

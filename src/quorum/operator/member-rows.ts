@@ -1,9 +1,9 @@
-// Caches the rows of the member list (member-views.ts) as of the last step, sorted by name.
-// `MemberEvents` needs them to tell what has changed. Readers share them too, so that each doesn't
-// have to build up to 10,000 rows of its own.
+// Caches the rows of the member list (member-views.ts), sorted by name. `MemberEvents` updates the
+// cache, and uses it to tell what has changed. It also saves readers from building up to 10,000
+// rows each.
 //
-// Even scanning 10,000 rows takes 20 ms, and several callers keep asking for subsets of them, such
-// as the unstable members. So we also cache each such *selection*, and update it row by row.
+// Several callers keep asking for a *selection* of the rows, such as the unstable members. Scanning
+// 10,000 rows takes 20 ms, so we also cache each selection, and update it row by row.
 
 import { assert } from '../../base/pure/assert.ts';
 import type { MemberMatcher, MemberRow } from '../view-types.ts';
@@ -42,7 +42,7 @@ export class MemberRows {
 }
 
 /**
- * Replaces the row for `name` in `sorted`, or removes it if the new row is null or doesn't match.
+ * Inserts or replaces the row for `name` in `sorted`. Removes it if `row` is null or doesn't match.
  */
 export function updateSelection(
   sorted: MemberRow[],

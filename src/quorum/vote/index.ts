@@ -1,5 +1,4 @@
-// What this voter promises to lease holders and to proposers (R2, R5), and whether it may vote
-// (R6).
+// Decides what this voter promises to lease holders and proposers, and whether it may vote.
 
 export { Acceptor } from './acceptor.ts';
 export { VoteChecker } from './vote-checker.ts';

@@ -1,13 +1,14 @@
-// Makes sure that only one process casts each voter's vote, and only from a current disk (R6).
+// Makes sure that only one process casts each voter's vote, and only from a current disk (R6 in
+// RULES.md).
 //
 // Paxos assumes that an acceptor is a single process that never forgets (Lamport, "Paxos Made
 // Simple"). Suppose voter B accepts a value and is then restored from last night's backup. It no
 // longer knows about that value, so it could help decide a different one for the same version.
 //
-// B can't detect this by itself, but the other voters can: every heartbeat carries the number of
-// writes to the sender's disk, and they remember it. So until it has a session, a process keeps
-// asking them what they recall about its id. This file asks that question, acts on the verdict of
-// may-vote.ts, and answers the same question for others.
+// B can't detect this, but the other voters can. Every heartbeat carries the number of writes to
+// the sender's disk, and they remember it. So until it has a session, a process keeps asking them
+// about its id with a `vote-check`. This file sends and answers those messages. may-vote.ts
+// evaluates the answers.
 
 import { type Incarnation, sameIncarnation } from '../../base/pure/hash.ts';
 import type { NodeId } from '../../base/pure/ids.ts';
@@ -56,20 +57,17 @@ export class VoteChecker {
   /** Each member's latest answer about who uses our id. */
   readonly #answers = new Map<NodeId, IdUseAnswer>();
   /**
-   * For each voter, the two processes with the highest write counts. We keep two because an answer
-   * leaves out the process that asks. We go by count rather than by age, because the newest process
-   * may be the one on an old disk.
+   * For each voter, the two processes with the highest write counts. We keep two, because our
+   * answer must leave out the process that asks. We don't keep the newest two, because the newest
+   * process may be on an old disk.
    */
   readonly #writesByVoter = new Map<NodeId, readonly ReportedWrites[]>();
   /** The most writes that any voter remembers from another process with our id. */
   #writesRemembered = 0;
-  /**
-   * Whether another process may have cast our vote while we ran. `#startVoting` resets this.
-   */
+  /** Whether another process may have cast our vote while we ran. `#startVoting` resets this. */
   #mayHaveLostVote = false;
-  /** When we next ask the other voters whether we may vote. */
+  /** When a voter may next send a `vote-check` between heartbeats. */
   #nextAskAt: MonotonicMs = asMonotonic(0);
-  /** When we last asked. */
   #lastAskedAt: MonotonicMs = LONG_AGO;
 
   constructor(
@@ -107,9 +105,7 @@ export class VoteChecker {
     return isVoter(this.#self.clusterState, this.#self.id);
   }
 
-  /**
-   * Whether there is nothing to ask, because we hold our id's only session or aren't in a cluster.
-   */
+  /** Whether we need no `vote-check`, because we have a session or aren't in a cluster. */
   get #hasNothingToAsk(): boolean {
     return this.#self.session !== null || this.#self.clusterState === null;
   }
@@ -121,21 +117,21 @@ export class VoteChecker {
       if (!isVoter(clusterState, voter)) this.#writesByVoter.delete(voter);
     }
 
-    // A new voter doesn't know which leases the others have granted, so it waits them all out.
+    // A new voter doesn't know which leases were granted earlier, so it waits until all are over.
     const isNewVoter = before !== null && isVoter(clusterState, id) && !isVoter(before, id);
     if (isNewVoter) this.#acceptor.restartWaitsAt(now);
 
     const session = clusterState.sessions.find((session) => session.id === id);
-    // A new session for our id shows which process may vote: the one that the session belongs to.
+    // If a new session has our id, only that session's process may vote.
     if (session === undefined || session.number <= (before?.version ?? 0)) return;
     if (sameIncarnation(session.incarnation, incarnation)) this.#startVoting(now);
     else this.#startOver();
   }
 
   /**
-   * Sends a `vote-check` when one is due, until we have a session. Regular checks go out with our
-   * heartbeats, often enough to keep the answers fresh. A voter also asks between heartbeats, as
-   * far as its budget for extra traffic allows (R14).
+   * Sends a `vote-check` when one is due, until we have a session. It also reevaluates the answers
+   * so far. Checks go out with our heartbeats, often enough to keep the answers fresh. A voter also
+   * asks between heartbeats, if its traffic budget allows (R14).
    */
   tick(isHeartbeatDue: boolean, step: Step): void {
     if (this.#hasNothingToAsk) return;
@@ -244,8 +240,8 @@ export class VoteChecker {
   }
 
   /**
-   * Starts voting, after restarting the acceptor's waits to cover any leases that another process
-   * may have granted in our name.
+   * Starts voting. If the vote wasn't ours until now, we first restart the acceptor's waits,
+   * because another process may have granted leases in our name.
    */
   #startVoting(now: MonotonicMs): void {
     this.#diskWrites.writeCount = Math.max(this.#diskWrites.writeCount, this.#writesRemembered);
@@ -254,9 +250,9 @@ export class VoteChecker {
       // The other process may have acknowledged a heartbeat a moment ago. We inherit that promise.
       this.#acceptor.restartWaitsAt(now);
     } else if (!this.#acceptor.ownsIdentity) {
-      // Until we heard from the voters, another process could have granted leases in our name
-      // without our knowing. So the waits count from when we began to hear the last of those that
-      // answered. We backdate them by `failMs` at most (R13).
+      // Until the others heard us, another process could have granted leases in our name unnoticed.
+      // So the waits count from when we were in contact with every member that answered, but from
+      // no more than `failMs` ago (R13).
       const heardSince = [...this.#answers.keys()].map((id) =>
         Math.min(now, this.#members.get(id)?.directSince ?? now),
       );
@@ -274,7 +270,6 @@ export class VoteChecker {
     this.#mayHaveLostVote = true;
   }
 
-  /** Stops voting, and discards the answers that allowed us to vote. */
   #startOver(): void {
     this.#stopVoting();
     this.#answers.clear();
