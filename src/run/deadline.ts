@@ -6,24 +6,24 @@
 // waiting in its socket. It wakes up, reads "three seconds left", and carries on, although host B
 // took over long ago. So we count from just before the request was *sent*.
 //
-// That keeps the deadline within the agent's lease. Let T_lease be the length of a lease, and
-// Δ(a→b) the time from a to b on either of the two `Clocks`, which the agent and the client share.
+// That keeps the deadline within the agent's lease. Let T_lease be the length of a lease. Agent and
+// client share two `Clocks`. Let Δ(a→b) be the time from a to b on one of them.
 //
 // - The lease starts with a heartbeat sent at e, and ends when either clock shows T_lease since e.
 // - The client sends a request at s. At some c ≥ s, the agent answers with what is left of the
-//   lease: r = T_lease − max Δ(e→c), rounded down.
+//   lease: r = T_lease − Δ(e→c), using the larger Δ and rounding down.
 // - The deadline passes when either clock shows r since s.
 //
 // Clocks never run backward, so at any time x before the deadline, on each clock,
 //
 //   Δ(e→x) = Δ(e→c) + Δ(c→x) ≤ Δ(e→c) + Δ(s→x) < Δ(e→c) + r ≤ T_lease
 //
-// and the lease is still valid. The later of two safe deadlines is safe too, so we always keep the
-// later one. A message that the agent sends unasked has no s, so it can't move the deadline.
+// and the lease is still valid. Every such deadline is safe, so we keep the latest. A message that
+// the agent sends unasked has no s, so it can't move the deadline.
 
 import { bootMs, hrMs } from '../base/boot-clock.ts';
 
-/** The smallest extension of a deadline that is worth passing on to a guard or the kernel. */
+/** The smallest extension worth passing on to deadline-guard.ts or kernel-fence.ts. */
 export const DEADLINE_STEP_MS = 100;
 
 export interface Clocks {
@@ -67,7 +67,9 @@ export class Deadline {
       : this.#remainingMs - msBetween(this.#sentAt, now);
   }
 
-  /** Moves the deadline, but only ever later. Take `sentAt` before sending the request. */
+  /**
+   * Sets the deadline to `sentAt + remainingMs`, if that is later. Take `sentAt` before sending.
+   */
   extend(sentAt: Instant, remainingMs: number, now: Instant): void {
     if (remainingMs - msBetween(sentAt, now) <= this.leftMs(now)) return;
     this.#sentAt = sentAt;

@@ -17,8 +17,8 @@ export class SignalDecoy {
   /** Finds out whether the command also got a signal that we received, and tells `onResult`. */
   check(name: NodeJS.Signals, onResult: (isSentToAll: boolean) => void): void {
     setTimeout(() => {
-      // If we were paused, the timer fires before Node reports the decoy's exit, so we let it
-      // handle pending events first.
+      // If we were paused, the timer fires before Node reports the decoy's exit. Let Node catch up
+      // first.
       setImmediate(() => {
         const isSentToAll = this.#decoy.signalCode === name;
         if (isSentToAll) this.#decoy = startDecoy();

@@ -3,7 +3,7 @@
 import { Failure } from '../cli/failure.ts';
 import { escapeText, type Io } from '../cli/output.ts';
 
-/** How long we hold back a reason that should soon pass, or cron would email about every run. */
+/** We delay a notice about a brief wait this long, so that cron doesn't email about every run. */
 const BRIEF_WAIT_MS = 1000;
 
 /** Prints why the command has to wait, whenever the reason changes. */
@@ -21,9 +21,9 @@ export class Notices {
   }
 
   /**
-   * Prints a reason for waiting, unless it is the same as the last one. If `isBrief`, it is only
-   * printed if it still applies after `BRIEF_WAIT_MS`. A `Failure` is printed with its own hint,
-   * and a string with `plainHint`.
+   * Prints a reason for waiting, unless it repeats the last one. With `isBrief`, we print it only
+   * if it still applies after `BRIEF_WAIT_MS`. `plainHint` is the hint for a string, since a
+   * `Failure` has its own.
    */
   report(reason: string | Failure, isBrief: boolean, plainHint = ''): void {
     const isFailure = reason instanceof Failure;

@@ -1,4 +1,4 @@
-// How a workload has ended, and the result and exit code that follow from that.
+// The ways in which a workload can end, and their exit codes.
 
 import { constants } from 'node:os';
 import type { ChildEnd } from './child-group.ts';
@@ -14,22 +14,20 @@ export type RunResult =
       readonly reason: string;
     }
   | { readonly kind: 'not-started'; readonly reason: string }
-  /**
-   * We chose not to wait: the job has already run, or with `--if-free`, the lock is unavailable.
-   */
+  /** We didn't wait: the job has already run, or `--if-free` found the lock unavailable. */
   | { readonly kind: 'taken' }
-  /** A signal arrived before the command was started. */
+  /** A signal told us to exit before the command was started or restarted. */
   | { readonly kind: 'interrupted'; readonly signal: NodeJS.Signals };
 
 export type Stopped = Extract<RunResult, { kind: 'stopped' }>;
 
 /** What has happened to the work so far. The supervisor fills this in for `finalResult`. */
 export interface Ending {
-  /** How and when the command's main process ended. Others may still be running. */
+  /** How and when the command's main process ended. Its other processes may still be running. */
   exit: { readonly end: ChildEnd; readonly at: Instant } | null;
   /**
-   * Why we stopped the command. Null if we didn't, or if it had already succeeded or exited at the
-   * user's request.
+   * Why we stopped the command, or null if we didn't. Also null if it had already ended, either
+   * with success or at the user's request.
    */
   stopped: Stopped | null;
   /**
@@ -53,8 +51,8 @@ export function finalResult(
 }
 
 /**
- * Returns the command's exit code. If that is 0, but we had to stop processes that the command left
- * behind, returns 137 (SIGKILL), because the work didn't finish.
+ * Returns the command's exit code. A 0 becomes 137 (SIGKILL) if we had to stop processes that it
+ * left behind, because the work didn't finish.
  */
 export function exitCodeOfWork({ end, killed }: Extract<RunResult, { kind: 'ended' }>): number {
   return exitCodeOfEnd(end) || (killed ? 128 + constants.signals.SIGKILL : 0);
