@@ -1,26 +1,26 @@
 // Decides how long a host waits before retrying a service that failed on it.
 
 /**
- * The pauses after the first, second and later failed turns. A *turn* is one attempt to get the
- * service's lock and run the service (service.ts). The last value repeats. A host that has failed
- * goes to the back of the lock's queue, so even the shortest pause lets another host take over.
+ * The pauses after the first, second and later failed turns. The last value repeats. A *turn* is
+ * one attempt to get the lock and run the service (service.ts). Even the shortest pause lets
+ * another host take over, because a failed turn puts us at the back of the lock's queue.
  */
 const PAUSES_MS = [1000, 10_000, 20_000, 40_000, 80_000, 160_000, 300_000];
-/** Once a service has run for this long, its earlier failures are forgotten. */
+/** When a run of at least this length ends, we forget the earlier failures. */
 export const STABLE_AFTER_MS = 600_000;
 
 export class Backoff {
   #failureCount = 0;
   #pauseCount = 0;
 
-  /** How often the service has failed since it last ran for ten minutes. */
+  /** The number of failures since the end of the last run of `STABLE_AFTER_MS` or more. */
   get failureCount(): number {
     return this.#failureCount;
   }
 
   /**
-   * Resets the failure count and the pauses if the run that has just ended was long enough. Call
-   * this whenever the service stops running, for whatever reason, and before `recordFailure`.
+   * Resets the failure count and the pauses if the run was long enough. Call this whenever the
+   * service stops running, and before `recordFailure`.
    */
   recordRun(ranMs: number): void {
     if (ranMs < STABLE_AFTER_MS) return;
@@ -29,14 +29,14 @@ export class Backoff {
   }
 
   /**
-   * Counts one failure. A turn can have several, because a unit that fails is restarted on the same
-   * host a few times before the turn ends.
+   * Counts one failure. A turn can have several, because we restart a failed unit a few times
+   * before we give up the lock.
    */
   recordFailure(): void {
     this.#failureCount += 1;
   }
 
-  /** Returns the length of the pause after a failed turn. Pauses grow to at most five minutes. */
+  /** Counts a failed turn, and returns how long to pause after it. */
   beginPause(): number {
     this.#pauseCount += 1;
     return PAUSES_MS[Math.min(this.#pauseCount, PAUSES_MS.length) - 1]!;

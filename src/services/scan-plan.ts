@@ -1,22 +1,19 @@
-// Decides what the supervisor should do about the service files that it has found in one scan of
-// /etc/quorate/services. The functions here are pure, and supervise.ts carries out the plan.
+// Decides what to do with the service files after a scan of /etc/quorate/services. The functions
+// here are pure, and the supervisor (supervise.ts) carries out the plan.
 
 import type { LockJson } from '../api-types.ts';
 import type { Refusal } from '../base/pure/refusal.ts';
 import { conflictKeysOf } from './address/parse-address.ts';
 import type { ServiceFile } from './service-file.ts';
 
-/** One file of the services' directory, as a scan has found it. */
+/** What a scan has found out about one file. */
 export interface ScannedFile {
   readonly name: string;
   /** The file's contents, or null if it is invalid. */
   readonly file: ServiceFile | null;
   /** The contents that should take effect now, or null if there is nothing to apply. */
   readonly toApply: ServiceFile | null;
-  /**
-   * Whether this host seems to hold the service's lock, because this or an earlier supervisor has
-   * saved a lease client for it (`readSavedClient` in service.ts).
-   */
+  /** Whether this host seems to hold the service's lock (`readSavedClient` in service.ts). */
   readonly isRunning: boolean;
 }
 
@@ -33,8 +30,8 @@ export interface Conflict {
 export interface ScanPlan {
   readonly toRefuse: readonly Conflict[];
   /**
-   * The files of services that are already running here. We don't check their units first, because
-   * such a service may need its lease back urgently after the supervisor has restarted.
+   * The files of services that are already running here. We skip the check of their units: after a
+   * restart of the supervisor, they need their leases back urgently.
    */
   readonly toApplyAtOnce: readonly ServiceFile[];
   /**
@@ -50,8 +47,8 @@ export function planScan(scanned: readonly ScannedFile[]): ScanPlan {
   const toCheck: ServiceFile[] = [];
   const filesUsing = namesByResource(scanned);
   for (const { name, file, toApply, isRunning } of scanned) {
-    // Each file has its own lock. If two files named the same unit or address, two hosts could
-    // therefore use it at once. We refuse both files, but leave a running service alone.
+    // Each file has its own lock, so two hosts could use a unit or address that two files share. We
+    // refuse both files, except one whose service is already running here.
     const shared = exclusiveResources(file).find(
       (resource) => filesUsing.get(resource)!.length > 1,
     );
@@ -86,9 +83,9 @@ function exclusiveResources(file: ServiceFile | null): readonly string[] {
 }
 
 /**
- * Returns why a renamed service must not start yet, or null if it may. It has to wait while some
- * host still holds or requests the lock of one of its `oldNames`, because that host could run a
- * second copy. `locks` is null if the agent didn't answer, and then the service waits too.
+ * Returns why a renamed service must not start yet, or null if it may. It waits while any host
+ * holds or requests a lock in `oldNames`, because that host could run a second copy. It also waits
+ * if it has old names and the agent didn't answer (`locks` is null).
  */
 export function whyRenameWaits(
   oldNames: readonly string[],
@@ -110,8 +107,8 @@ export function whyRenameWaits(
 /** Returns whether some host holds the lock or may still get it. */
 function isInUse({ holders, waiting, stopped }: LockJson): boolean {
   if (holders.length > 0) return true;
-  // After `quorate services remove`, the lock isn't assigned to the hosts that still wait for it.
+  // After `quorate services remove`, waiting hosts can't get the lock.
   if (stopped?.isRemoved === true) return false;
-  // Only voters know who is waiting. Other hosts see null, and assume that somebody is waiting.
+  // Only voters know who is waiting. Elsewhere `waiting` is null, and we assume that somebody is.
   return waiting === null || waiting.length > 0;
 }

@@ -1,6 +1,6 @@
 // Tracks one service file for the supervisor (supervise.ts). An entry notices when its file
-// changes, remembers whether the file could be used, and owns the `Service` (service.ts) that runs
-// it. An edit may replace that `Service`, while the entry stays the same.
+// changes, remembers whether the file is usable, and owns the `Service` (service.ts) that runs it.
+// An edit may replace the `Service`, but not the entry.
 //
 // To *refuse* a file is to report that this host can't use it, and why. A service is *active* while
 // it is starting, running or stopping on this host.
@@ -17,8 +17,8 @@ import { isBound } from './systemd/drop-ins.ts';
 import { resetObstacle } from './systemd/reset.ts';
 
 /**
- * How often we reread a refused file. Its problem may have been fixed without any change to the
- * file, for example by installing a missing unit.
+ * How often we reread a refused file. A fix may leave the file unchanged, as when somebody installs
+ * a missing unit.
  */
 const RECHECK_INTERVAL_MS = 30_000;
 
@@ -29,8 +29,8 @@ type Verdict =
   /** The first check hasn't finished, so there is no service yet, and nothing to report. */
   | { readonly kind: 'unchecked' }
   /**
-   * The file can't be used. If an earlier version of it was accepted, that service carries on,
-   * unless the problem is a conflict with another file.
+   * The file can't be used. A service from an earlier version of the file carries on, unless the
+   * problem is a conflict with another file.
    */
   | { readonly kind: 'refused'; readonly problem: string }
   /** The service uses the file's current settings. */
@@ -50,15 +50,14 @@ export class ServiceEntry {
   readonly #deps: EntryDependencies;
   /** The result of `readStamp` when we last read the file. Null makes the next scan read it. */
   #stamp: string | null = null;
-  /** The file's contents, or null if it is invalid. */
+  /** The file's contents, or null if it is invalid or we haven't read it yet. */
   #file: ServiceFile | null = null;
   #verdict: Verdict = { kind: 'unchecked' };
   /** When to read the file again, if it is refused. */
   #recheckAtMs = 0;
   /**
-   * The other names under which some host may be running this service: its name before a rename, or
-   * the names of files with the same unit or address. The service may only start once the locks of
-   * those names are unused.
+   * Other names under which some host may be running this service. They come from a rename, or from
+   * files with the same unit or address. The service may only start once their locks are unused.
    */
   #otherNames: readonly string[] = [];
   #service: Service | null = null;
@@ -73,14 +72,12 @@ export class ServiceEntry {
     return this.#file;
   }
 
-  /** The unit of the active service, or null. After an edit, the file may name another unit. */
+  /** The unit of the active service, or null. It can differ from `file.unit` after an edit. */
   get runningUnit(): string | null {
     return this.#service?.isActive ? this.#service.file.unit : null;
   }
 
-  /**
-   * Resolves when the current `Service` and all earlier ones have ended, after a call of `stop`.
-   */
+  /** Resolves when the current `Service` and all earlier ones have stopped for good. */
   get ended(): Promise<void> {
     return this.#ended;
   }
@@ -100,9 +97,9 @@ export class ServiceEntry {
     if (this.#stamp !== readStamp(this.name)) return true;
     if (this.#verdict.kind === 'refused' && performance.now() >= this.#recheckAtMs) return true;
 
-    // A systemd drop-in ties the unit to its lease (systemd/drop-ins.ts). If `systemctl revert` or
-    // a restore of /etc has removed the drop-in, systemd could start the unit without the lock.
-    // Reading the file again makes the supervisor restore the drop-in.
+    // A systemd drop-in ties the unit to its lease (systemd/drop-ins.ts). Without it, systemd could
+    // start the unit without the lock. `systemctl revert` or a restore of /etc can remove the
+    // drop-in, and rereading the file makes the supervisor write it again.
     const unit = this.#file?.unit ?? null;
     return unit !== null && !isBound(unit);
   }
@@ -142,8 +139,8 @@ export class ServiceEntry {
   }
 
   /**
-   * Detects a rename. If this new file has the same settings as one that has just been `removed`,
-   * it is the same service, and we remember the old name.
+   * Remembers the old name if this new file has the same settings as a file that was just
+   * `removed`.
    */
   inheritNames(removed: readonly ServiceEntry[]): void {
     const hash = this.#file?.hash;
@@ -152,8 +149,8 @@ export class ServiceEntry {
   }
 
   /**
-   * Returns whether the service may start. While some host still uses one of the service's other
-   * names, we refuse the file, and check it again at each scan.
+   * Returns whether the locks of the service's other names are unused, so that it may start. If
+   * not, refuses the file until a later scan finds them unused.
    */
   checkOtherNames(locks: readonly LockJson[] | null): boolean {
     const problem = whyRenameWaits(this.#otherNames, locks);
@@ -166,9 +163,7 @@ export class ServiceEntry {
     return false;
   }
 
-  /**
-   * Refuses the file because others name the same unit or address, and stops requesting its lock.
-   */
+  /** Refuses the file because others name the same unit or address, and stops its service. */
   refuseConflict({ resource, rivals }: Conflict): void {
     this.#otherNames = rivals;
     this.stop(`another file names ${resource}`);
@@ -178,8 +173,8 @@ export class ServiceEntry {
   }
 
   /**
-   * Marks the file as unusable. `problem` is shown on every host, whereas `details`, which may
-   * quote the file, only goes to our log.
+   * Marks the file as unusable. Every host shows `problem`. `details` may quote the file, so it
+   * only goes to our log.
    */
   refuse(problem: string, details = problem): void {
     if (this.#verdict.kind === 'refused' && this.#verdict.problem === problem) return;
@@ -189,9 +184,8 @@ export class ServiceEntry {
   }
 
   /**
-   * Puts the file's settings into effect. If the service isn't active, we start a new `Service`
-   * with them. An active service is updated in place, unless the edit needs a restart and has to
-   * wait.
+   * Puts the file's settings into effect. An inactive service is replaced, and an active one is
+   * updated in place. If the edit needs a restart, it waits until the service has stopped.
    */
   apply(file: ServiceFile): void {
     if (!this.#service?.isActive) {
@@ -217,9 +211,7 @@ export class ServiceEntry {
     this.#service?.stop(reason);
   }
 
-  /**
-   * Returns what we tell the agent about the service, or null until the file's first check is over.
-   */
+  /** Returns our report for the agent, or null until the file's first check is over. */
   report(): ServiceJson | null {
     const verdict = this.#verdict;
     switch (verdict.kind) {
@@ -249,7 +241,7 @@ export class ServiceEntry {
   }
 }
 
-/** The report's fields for a file that has never had a service. */
+/** The report's fields for a file that has never had a `Service`. */
 const EMPTY_REPORT = {
   unit: null,
   addresses: [],
