@@ -1,20 +1,20 @@
 // Tracks one floating address from its first check until its removal, and plans the `ip` commands
 // that add, renew and remove it. floating-addresses.ts runs those commands in batches.
 //
-// We give the address a *lifetime* (`valid_lft`) that ends with the lease, and keep renewing it. If
-// this process dies or hangs, the kernel removes the address before another host may add it. There
-// are two complications.
+// We give the address a *lifetime* (`valid_lft`) that ends at about the same time as the lease, and
+// keep renewing it. If this process dies or hangs, the kernel removes the address before another
+// host may add it. There are two complications.
 //
-// First, the removal may be late. A lifetime only starts when `ip` has run, and the kernel removes
-// an address up to a second late if another address has just changed. Both delays must fit into the
-// time between the end of the lease and a takeover, which is at least 1250 ms in the profiles that
-// allow addresses (T_stop plus T_lag in quorum/RULES.md). So `ip` is killed if it takes too long
-// (kernel-deadline.ts). The more time we allow it, the shorter the lifetime has to be.
+// First, the removal may be late. A lifetime only starts when `ip` runs. Also, the kernel may be up
+// to a second late if another address has just changed. In the profiles that allow addresses, a
+// takeover comes at least 1250 ms after the lease ends (T_stop plus T_lag in quorum/RULES.md). Both
+// delays must fit into that time, so `ip` is killed if it takes too long (kernel-deadline.ts). The
+// longer its timeout, the shorter the lifetime has to be.
 //
 // Second, lifetimes are whole seconds. Rounding down could turn a lease of 3 s into a lifetime of
 // 2 s, and the address would vanish during a pause that its service survives. So we renew the
-// address the moment the lease is extended, when a quick `ip` can still give it the full 3 s. We
-// then don't replace that lifetime with one that ends sooner.
+// address as soon as the lease is extended, when a short timeout still allows the full 3 s. Later
+// renewals are skipped if they would shorten that lifetime.
 
 import { DEADLINE_STEP_MS } from '../../run/deadline.ts';
 import { sharedClockMs } from '../shared-clock.ts';
@@ -23,23 +23,20 @@ import type { FloatingAddress } from './parse-address.ts';
 
 /** How far a slow `ip` may push an address's lifetime past the end of the lease. */
 const SLACK_MS = 250;
-/** The usual timeout for `ip`. A renewal that follows a successful run may get less. */
+/** The usual timeout for `ip`. After a successful run, a renewal may get less. */
 export const IP_TIMEOUT_MS = 700;
-/** The minimum timeout for a renewal that follows a successful run of `ip`. */
+/** The minimum timeout for a renewal after a successful run of `ip`. */
 const QUICK_TIMEOUT_MS = 250;
 /** Replaces `QUICK_TIMEOUT_MS` if every address has enough lifetime left for a retry. */
 const RETRYABLE_TIMEOUT_MS = 150;
 export const RENEW_EVERY_MS = 500;
 /**
- * The renewal interval while we wait for IPv6's duplicate address detection. We also use it for a
- * lifetime of only one second, where the usual interval would leave a slow `ip` too little time.
+ * The renewal interval during IPv6's duplicate address detection, or if the lifetime is only 1 s.
+ * With such a lifetime, the usual interval would leave a slow `ip` too little time.
  */
 const RENEW_SOON_MS = 150;
 export const RETRY_DELAY_MS = 50;
-/**
- * How long we wait for IPv6's duplicate address detection. By default, it takes two seconds at
- * most.
- */
+/** How long we wait for IPv6's duplicate address detection, which normally takes up to 2 s. */
 const TENTATIVE_MS_MAX = 10_000;
 /**
  * How many times we announce a newly added address. One announcement may be lost, and some
@@ -47,8 +44,8 @@ const TENTATIVE_MS_MAX = 10_000;
  */
 const INITIAL_ANNOUNCEMENTS = 6;
 /**
- * How many renewals pass between later announcements, about 10 s in all. A router that missed the
- * initial ones might otherwise cache the old host's MAC address for hours.
+ * We announce the address again after this many renewals, or about every 10 s. Otherwise, a router
+ * that missed the first announcements might cache the old host's MAC address for hours.
  */
 const RENEWALS_PER_REMINDER = 10_000 / RENEW_EVERY_MS;
 
@@ -59,7 +56,7 @@ export interface HeldAddress {
   readonly isDropped: boolean;
   /** Renews the address at once if the lease has been extended. Call this often. */
   prolong(): void;
-  /** Begins to remove the address. `isDropped` tells when that is done. */
+  /** Begins to remove the address. `isDropped` becomes true when it is gone. */
   drop(): void;
 }
 
@@ -83,21 +80,20 @@ export type IpChange = { readonly commands: readonly string[]; readonly timeoutM
 );
 
 /**
- * Why `ip` has nothing to do for an address. `keep` means that its current lifetime outlasts a new
- * one. `wait` means that we don't want the address now, or that too little of the lease is left.
+ * Why `ip` has nothing to do for an address:
+ * - `keep`: its current lifetime outlasts a new one.
+ * - `wait`: we don't want it now, or too little of the lease is left.
  */
 type NoChange = { readonly kind: 'keep' } | { readonly kind: 'wait' };
 
 /** What floating-addresses.ts tells each address when it plans a batch. */
 interface BatchFacts {
-  /** Whether every address could wait for a second run of `ip`. */
+  /** Whether `hasTimeToRetry` is true for every address. */
   readonly canAllRetry: boolean;
   readonly isOnInterface: boolean;
 }
 
-/**
- * A run of `ip` for one address. The lifetime began at some point between its start and its end.
- */
+/** A run of `ip` for one address. The lifetime began at some point during the run. */
 interface IpRun {
   readonly lifetimeS: number;
   readonly startedAtMs: number;
@@ -138,7 +134,7 @@ export class AddressHold implements HeldAddress {
   #lastRun = NO_RUN;
   #tentativeSinceMs: number | null = null;
   #renewalCount = 0;
-  /** The end of the lease as `prolong` last saw it. `isNew` means that no batch has used it yet. */
+  /** When the lease ends, as `prolong` last saw it. `isNew` is true until the next batch. */
   #leaseExtension = { endsAtMs: 0, isNew: false };
 
   constructor(address: FloatingAddress, deps: HoldDependencies) {
@@ -160,7 +156,7 @@ export class AddressHold implements HeldAddress {
     return this.#phase === 'adding' || this.#phase === 'tentative' || this.#phase === 'in-use';
   }
 
-  /** How long the next batch may wait, as far as this address is concerned. */
+  /** How soon this address needs the next batch. */
   get waitMs(): number {
     if (this.#phase === 'checking' || this.#phase === 'dropped') return RENEW_EVERY_MS;
     if (this.#phase === 'adding' || this.#phase === 'dropping') return RETRY_DELAY_MS;
@@ -170,7 +166,7 @@ export class AddressHold implements HeldAddress {
     return RENEW_EVERY_MS;
   }
 
-  /** Whether the address would last until a second run of `ip`, should the next run time out. */
+  /** Whether the address would last until a retry if the next run of `ip` timed out. */
   get hasTimeToRetry(): boolean {
     if (this.#phase === 'checking') return true;
     const leftMs = lifetimeLeftMs(this.#lastRun, sharedClockMs());
@@ -205,7 +201,7 @@ export class AddressHold implements HeldAddress {
     this.#deps.onChange();
   }
 
-  /** Returns what to do next. Pass the result to `begin`, and if `ip` had to run, to `finish`. */
+  /** Returns the next step. Pass it to `recordPlan`, and if `ip` runs, to `recordResult`. */
   plan(batchFacts: BatchFacts): IpChange | NoChange {
     const sharesSubnet = this.#sharesSubnet;
     if (this.#phase === 'dropping') {
@@ -228,13 +224,13 @@ export class AddressHold implements HeldAddress {
     return { ...renewal, isUsable, commands };
   }
 
-  /** Records that a planned change is under way. */
+  /** Records that the plan is being carried out. For `keep`, it may announce the address. */
   begin(change: IpChange | NoChange): void {
     this.#leaseExtension.isNew = false;
     if (change.kind === 'keep') this.#announceIfDue();
     if (change.kind !== 'renew') return;
     const { lifetimeS, isUsable: wasUsable } = change;
-    // Leave `didSucceed` as it is, because `finish` needs it to decide whether to retry.
+    // Leave `didSucceed` as it is: `recordResult` needs the previous run's value.
     this.#lastRun = { ...this.#lastRun, lifetimeS, wasUsable, startedAtMs: sharedClockMs() };
   }
 
@@ -256,9 +252,7 @@ export class AddressHold implements HeldAddress {
     }
   }
 
-  /**
-   * Tells the service that the address isn't on its interface, and that `ip` can't put it there.
-   */
+  /** Reports that `ip` can't put the address on its interface, through `onLost` or `added`. */
   reportMissing(problem: string): void {
     if (!this.#isWanted) return;
     const reason = `cannot keep ${this.address.ip} on ${this.address.device}: ${problem}`;
@@ -266,7 +260,7 @@ export class AddressHold implements HeldAddress {
     else this.#rejectAdded(reason);
   }
 
-  /** Moves the address to `in-use` after a run of `ip`, unless it was still tentative then. */
+  /** Moves the address to `in-use` after a renewal, unless it was tentative before that run. */
   #onRenewed(): void {
     if (!this.#isWanted) return;
     if (this.#phase !== 'in-use' && !this.#lastRun.wasUsable) return this.#stayTentative();
@@ -287,7 +281,7 @@ export class AddressHold implements HeldAddress {
     this.#rejectAdded(`another machine uses ${ip}: duplicate address detection fails on ${device}`);
   }
 
-  /** Counts a lifetime that was renewed or kept, and announces the address if the count says so. */
+  /** Counts a renewed or kept lifetime, and announces the address if that is due. */
   #announceIfDue(): void {
     this.#renewalCount += 1;
     const isReminder = this.#renewalCount % RENEWALS_PER_REMINDER === 0;
@@ -303,8 +297,8 @@ interface RenewalFacts extends BatchFacts {
 }
 
 /**
- * Chooses a lifetime that ends at most `SLACK_MS` after the lease, even if `ip` uses up its
- * timeout. Whatever is left after rounding down to whole seconds is added to that timeout.
+ * Chooses a lifetime and a timeout for `ip`. Together, they end at most `SLACK_MS` after the lease.
+ * The lifetime is rounded down to whole seconds, and the timeout gets the remainder.
  */
 function planRenewal(
   facts: RenewalFacts,
@@ -316,8 +310,8 @@ function planRenewal(
   const lifetimeS = Math.floor((mustEndInMs - timeoutMsMin) / 1000);
   if (lifetimeS < 1) return { kind: 'wait' };
 
-  // Keep the current lifetime if it ends later than the new one would. The exception is a lifetime
-  // that outlasts the lease, as it may after a suspend.
+  // Keep the current lifetime if it ends later than the new one would. But replace it if it may end
+  // more than `SLACK_MS` after the lease, as can happen after a suspend.
   const leftMs = lifetimeLeftMs(lastRun, facts.nowMs);
   const isIntact = isOnInterface && facts.isInUse && lastRun.didSucceed;
   if (isIntact && leftMs.min > lifetimeS * 1000 && leftMs.max <= mustEndInMs) {

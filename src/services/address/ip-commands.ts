@@ -1,14 +1,14 @@
-// Builds the `ip` commands for a floating address (floating-addresses.ts), in such a way that it
-// doesn't affect the host's own addresses.
+// Builds the `ip` commands for a floating address (floating-addresses.ts). They must not affect the
+// host's own addresses.
 //
-// In IPv4, the first address in a subnet is the primary, and Linux deletes the later ones along
-// with it. After a network restart, ours may be the first, and removing it would delete the host's
-// own. So if the host has an address in the subnet, we add ours as a /32.
+// In IPv4, deleting the first address in a subnet also deletes the later ones. After a network
+// restart, ours may be the first, and removing it would delete the host's own. So if the host has
+// an address in the subnet, we add ours as a /32.
 //
-// In IPv6, the addresses in a subnet share its route, which would expire with our short lifetime.
-// The newest address also becomes the source of outgoing packets, even the agent's, unless it is
-// deprecated. So ours is always a deprecated /128. If it needs a route, it gets a separate one with
-// a low priority.
+// In IPv6, the addresses in a subnet share one route, which would expire with our short lifetime.
+// So ours is always a /128, with a separate low-priority route if it needs one. We also mark it as
+// deprecated. Otherwise, as the newest address, it would become the source of outgoing packets,
+// even the agent's.
 
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';

@@ -1,11 +1,11 @@
-// Runs a program that must either take effect before a deadline, or not at all (R4).
+// Runs a program that must either take effect before a deadline, or not at all (R4 in
+// quorum/RULES.md).
 //
 // An address's lifetime (address-hold.ts) counts from the moment `ip` runs. If `ip` is starved of
-// CPU, it may put the address back after another host has taken over. A timer in the supervisor
-// wouldn't help, since the supervisor would be starved too. So we have the kernel enforce the
-// deadline: an interval timer survives `exec`, and its SIGALRM ends the program before it can make
-// another system call. Node can't set such a timer for a child, but Perl can, and services need
-// Perl anyway.
+// CPU, it may put the address back after another host has taken over. A timer in our own process
+// would be starved too, so we have the kernel enforce the deadline. An interval timer survives
+// `exec`, and its SIGALRM ends the program before it can make another system call. Node can't set
+// such a timer for a child, but Perl can, and services need Perl anyway.
 
 import { type PerlInvocation, perlInvocation } from '../../base/perl.ts';
 
@@ -15,7 +15,7 @@ const SYSCALLS: Partial<Record<NodeJS.Architecture, string[]>> = {
   arm64: ['103', '113'],
 };
 
-/** Whether `untilDeadline` works on this processor architecture. */
+/** Whether `perlWithDeadline` works on this processor architecture. */
 export const SUPPORTS_DEADLINES = process.arch in SYSCALLS;
 
 /**
@@ -41,7 +41,7 @@ const SCRIPT = `
 `;
 
 /**
- * Returns the arguments and environment with which `perl` runs `command` and ends it by
+ * Returns the arguments and environment for a `perl` that runs `command` and ends it by
  * `deadlineS`. The deadline is in seconds, on the clock of `sharedClockMs`.
  */
 export function untilDeadline(deadlineS: number, command: readonly string[]): PerlInvocation {

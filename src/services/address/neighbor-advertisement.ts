@@ -1,9 +1,8 @@
 // Announces an IPv6 address with an unsolicited neighbor advertisement (RFC 4861, 7.2.6), so that
 // the neighbors learn which host has it now.
 //
-// If this host is a gateway, the packet needs the router flag, or the neighbors would delete their
-// routes through the address. `ndptool` can't set that flag, and Node has no raw sockets, so we use
-// Perl.
+// We use Perl, because Node has no raw sockets and `ndptool` can't set the router flag. A gateway
+// needs that flag, or the neighbors would delete their routes through the address.
 
 import { join } from 'node:path';
 import { type PerlInvocation, perlInvocation } from '../../base/perl.ts';

@@ -1,10 +1,10 @@
 // Stands in for the process of a service that only has addresses. It counts as started once the
 // addresses are up, and ends on any signal.
 //
-// Suppose the service is stopped while its address is being added, or the second of its two
-// addresses fails to come up. If we reported a failure to start (`context.onFailure`), the lock
-// would be released at once, and the next host could add an address that this host still has. So we
-// report every outcome as an exit, after which the supervisor waits until the addresses are gone.
+// We report every outcome as an exit, so that the supervisor keeps the lock until the addresses are
+// gone. A failure to start (`context.onFailure`) would release the lock at once. But this host may
+// already have an address, say if only the second of two has failed. The next host could then add
+// it too.
 
 import type { ChildGroup, WorkloadContext } from '../../run/child-group.ts';
 

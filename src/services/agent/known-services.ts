@@ -1,9 +1,9 @@
-// Records the name of every service as an *entry* in the cluster state, which the voters agree on
-// and store (R9). The cluster then remembers a service even when all of its hosts are gone.
+// Records the name of every service as an *entry*: a small value in the cluster state, which the
+// voters store (R9 in quorum/RULES.md). The cluster then remembers a service even when all of its
+// hosts are gone.
 //
-// Suppose that only A and B have the file of the service `web`. A is shut down, and B loses power.
-// Nobody reports on `web` any more, so without its entry, it would vanish just when it needs an
-// alert.
+// Suppose that only A and B have the file of the service `web`, and both go down. Nobody reports on
+// `web` any more. Without its entry, it would vanish just when it needs an alert.
 //
 // A host adds the entry if it has the file, and removes the entry when that file is deleted. If
 // other running hosts still have the file, they add the entry again.
@@ -57,8 +57,8 @@ export class KnownServices {
   }
 
   /**
-   * Returns the next change to make, or null if there is none. Removals come first, because the
-   * number of entries is limited. At the limit, we would otherwise retry an addition forever.
+   * Returns the next change to make, or null. Removals come first, because the number of entries is
+   * limited: an addition that doesn't fit would otherwise block them forever.
    */
   #nextWrite(): Write | null {
     const { clock, services } = this.#deps;

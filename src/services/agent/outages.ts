@@ -1,15 +1,15 @@
 // Decides which services count as *down*, and so need an alert.
 //
 // The state alone doesn't tell us. A service that is `starting` may be in the middle of an ordinary
-// move, or may have been failing for an hour. If every new attempt cleared the problem, an outage
-// whose cause keeps changing would never last long enough to become an alert. So once a service is
-// down, it stays down until it runs or an operator stops it.
+// move, or may have been failing for an hour. So once a service is down, it stays down until it
+// runs or an operator stops it. If each new attempt cleared the problem, the problem might never
+// last long enough to become an alert.
 
 import type { ClusterServiceJson } from '../service-types.ts';
 
 /**
  * How long a service may be starting, stopping or waiting before it counts as down. This leaves
- * time for an ordinary move, including a stop with the default `grace`.
+ * time for an ordinary move, including the default grace period for stopping.
  */
 export const SLOW_TRANSITION_MS = 15_000;
 

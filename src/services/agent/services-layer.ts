@@ -1,7 +1,6 @@
-// Puts together the part of the services layer that runs inside the agent. It holds the
-// supervisor's report (own-services.ts), gossips it (service-reports.ts), records the services'
-// names in the cluster state (known-services.ts), and keeps unprivileged programs away from their
-// locks.
+// Assembles the agent's side of services. It holds the supervisor's report (own-services.ts),
+// gossips it (service-reports.ts), and records the services' names in the cluster state
+// (known-services.ts). It also keeps unprivileged programs from taking a service's lock.
 
 import type { HostContext } from '../../agent/context.ts';
 import type { AgentHandle, LayersForApi } from '../../agent/handle.ts';
@@ -12,8 +11,8 @@ import { OwnServices } from './own-services.ts';
 import { ServiceReports } from './service-reports.ts';
 
 /**
- * How often we publish our services without a new report. If the supervisor hangs, no report
- * arrives, and peers still have to learn that the last one is stale.
+ * How often we publish our services even without a new report. If the supervisor hangs, this is how
+ * peers learn that its last report is stale.
  */
 const SHARE_EVERY_MS = 8000;
 
@@ -40,9 +39,9 @@ export function createServicesLayer(context: HostContext, started: Notifier): Se
     knownServices.update();
   };
   services.onReport = share;
-  // A lock belongs to a service if this host has its file, or if the cluster state lists its name.
-  // We need the latter because `services.files` is empty from the agent's start until the
-  // supervisor's next report.
+  // A lock belongs to a service if this host has the service's file, or if the cluster state lists
+  // the name. The file isn't enough: `services.files` is empty until the supervisor first reports
+  // to this agent.
   const isService = (lock: string): boolean =>
     services.files.includes(lock) ||
     context
@@ -58,8 +57,8 @@ export function createServicesLayer(context: HostContext, started: Notifier): Se
 }
 
 /**
- * Returns the functions that the API calls to find out whether a lock belongs to a service, and to
- * add this layer's fields to the status.
+ * Returns this layer's callbacks for the API. `isReserved` tells whether a lock belongs to a
+ * service, and `moreStatus` adds fields to the status.
  */
 export function createApiCallbacks({
   services,
