@@ -1,11 +1,11 @@
-// Puts a service's settings into the canonical text that `services add` and `services fetch` write.
-// The settings together with that text are the service's *definition*.
+// A service's *definition* is its settings, together with their canonical TOML text. That text is
+// what `services add` and `services fetch` write.
 //
-// Root decides whether to accept another host's definition by reading it, and TOML offers many ways
-// to mislead a reader: a command that looks like a comment because it's inside a multi-line string,
-// a key spelled with escapes, a right-to-left override, or a thousand blank lines. Rather than
-// looking for each trick, we throw the other host's text away. We keep only the values, and write
-// them out again in printable ASCII, one line per setting.
+// An administrator reads another host's definition before accepting it, and TOML offers many ways
+// to mislead a reader: a command that looks like a comment inside a multi-line string, a key
+// spelled with escapes, a right-to-left override, or a thousand blank lines. Rather than looking
+// for each trick, we throw the other host's text away. We keep only the values, and write them out
+// again in printable ASCII, one line per setting.
 
 import { createHash } from 'node:crypto';
 import { KEYS, parseService, type ServiceFile } from '../service-file.ts';
@@ -41,8 +41,8 @@ export function definitionOf(
 }
 
 /**
- * Formats a value as TOML, and escapes every character that isn't printable ASCII. We can start
- * from JSON, because it is valid TOML for all the values that a service can have.
+ * Formats a value as TOML, and escapes every character that isn't printable ASCII. For the values
+ * that a service can have, JSON is valid TOML.
  */
 function tomlValue(value: unknown): string {
   return JSON.stringify(value).replace(/[^ -~]/gu, (character) => {

@@ -11,9 +11,9 @@ export interface PlannedService {
 }
 
 /**
- * Returns the host for each service, by the service's name. A service goes to its first preferred
- * host that can run it. The rest are spread evenly, with few moves. Services that no host can run
- * are left out.
+ * Returns a map from each service's name to its host. A service goes to its first preferred host
+ * that can run it. The rest are spread evenly, with few moves. Services that no host can run are
+ * left out.
  */
 export function planServices(services: readonly PlannedService[]): ReadonlyMap<string, string> {
   const plan = new Map<string, string>();
@@ -22,9 +22,9 @@ export function planServices(services: readonly PlannedService[]): ReadonlyMap<s
   const leastLoaded = (hosts: readonly string[]): string | undefined =>
     hosts.toSorted().toSorted((a, b) => loadOf(a) - loadOf(b))[0];
 
-  // First we give each service a host: its preferred one, or else its current one, or else the
-  // least loaded one. Services with a preferred host have no choice, so we place them first. Their
-  // load then counts when we choose hosts for the others.
+  // Step 1: give each service its preferred host, or else its current one, or else the least loaded
+  // one. Services with a preferred host go first, so that their load counts when we choose hosts
+  // for the others.
   const rankOf = (service: PlannedService): number =>
     preferredHostOf(service) === undefined ? 1 : 0;
   const sorted = services.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.name < b.name ? -1 : 1));
@@ -34,9 +34,8 @@ export function planServices(services: readonly PlannedService[]): ReadonlyMap<s
     if (host !== undefined) plan.set(name, host);
   }
 
-  // Then we move services without a preferred host, as long as one of them can go to a host that
-  // has at least two services fewer than its planned host. Every such move makes the distribution
-  // more even, so the loop terminates.
+  // Step 2: keep moving services to hosts that have at least two services fewer. Services on a
+  // preferred host stay there. Every move makes the load more even, so the loop ends.
   const findMove = (): readonly [name: string, to: string] | undefined => {
     for (const service of sorted) {
       const from = plan.get(service.name);

@@ -1,11 +1,11 @@
 // Lets `services add` and `services fetch` report a bad Compose file before they write anything.
 //
-// Both commands run as root, but the Compose file may belong to the service's user, and it can make
-// its reader open other files and fetch remote ones. So we check it in a transient systemd unit
-// that has the service's user and environment.
+// A Compose file can make Compose open other files and fetch remote ones. It may belong to the
+// service's user, so we must not read it with our root privileges. We check it in a transient
+// systemd unit that has the service's user and environment.
 //
-// This is only an early warning. Safety rests on the same check running again before each start of
-// the service (../systemd/compose.ts).
+// This is only an early warning. For safety, the same check runs again before each start of the
+// service (../systemd/compose.ts).
 
 import { type SpawnSyncReturns, spawnSync } from 'node:child_process';
 import type { Refusal } from '../../base/pure/refusal.ts';
@@ -23,9 +23,8 @@ const COPIED_PROPERTIES = [
 ];
 
 /**
- * Checks the Compose file of `command` as the service's `unit` would, and returns why the unit
- * would refuse to start. Returns null if the file is fine, or if `command` is anything but a single
- * `docker compose up`.
+ * Checks the Compose file of `command`, and returns why the service's `unit` would refuse to start.
+ * Returns null if the file is fine, or if `command` isn't a single `docker compose up`.
  */
 export function tryCompose(
   command: string,
@@ -49,10 +48,7 @@ export function tryCompose(
   return checkResult.status === 0 ? null : reasonOf(checkResult);
 }
 
-/**
- * Converts a line from `systemctl show` to the syntax of a unit file. Of the properties that we
- * copy, two are spelled differently there.
- */
+/** Converts a line from `systemctl show` to the syntax of a unit file. */
 function toUnitFileSyntax(line: string): string {
   return line
     .replace(/^WorkingDirectory=!/, 'WorkingDirectory=-')
@@ -68,7 +64,7 @@ function run(program: string, args: readonly string[], input = ''): SpawnSyncRet
 
 /** Returns the error message of a program that failed. */
 function reasonOf({ error, stderr }: SpawnSyncReturns<string>): string {
-  // The program may have run `quorate services check-compose`. We strip the "quorate: " prefix and
-  // the hint from that command's message, because our own message will have both.
+  // The message may come from `quorate services check-compose`. Strip its "quorate: " prefix and
+  // its hint, because our own message will have both.
   return error?.message ?? stderr.replace(/^quorate: |^ {2}\u2192 .*/gm, '').trim();
 }

@@ -1,15 +1,15 @@
 // Checks a Compose file before `docker compose up` starts it.
 //
-// It is Docker's daemon that starts the containers, so killing the Compose process doesn't kill
-// them. If host A is cut off, its containers keep running while B starts its own. And with a
-// restart policy, A's daemon brings them back after a reboot without asking anyone. So every
-// container must have no restart policy, and be in the service's slice (slice.ts), the cgroup that
-// we kill when the lease ends.
+// Docker's daemon starts the containers, so killing the Compose process doesn't kill them. If host
+// A is cut off, its containers would keep running while B starts its own. With a restart policy,
+// they would even come back after a reboot. So every container must have no restart policy, and be
+// in the service's slice (slice.ts), the cgroup that we kill when the lease ends.
 //
-// We never parse or rewrite the file. Compose resolves includes, overrides and variables for us,
-// and it does so inside the service's unit, just before each start. The check therefore sees what
-// `up` is about to see, and has no privilege that the service lacks. It catches mistakes; it is no
-// defense against someone who can edit the file, since access to Docker is as good as root.
+// We never parse or rewrite the file. Compose resolves includes, overrides and variables for us. It
+// runs inside the service's unit, just before each start. The check therefore sees what `up` is
+// about to see, and has no privilege that the service lacks.
+//
+// This only catches mistakes. Someone who can edit the file can use Docker to become root.
 
 import { execFile } from 'node:child_process';
 import { hostname } from 'node:os';
@@ -17,14 +17,14 @@ import type { Refusal } from '../../base/pure/refusal.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
 
 /**
- * Matches a shell word without command substitution. The check and `up` each expand the word, and
- * must get the same result.
+ * Matches a shell word without command substitution. Our check and `docker compose up` each expand
+ * the word, and must get the same result.
  */
 const WORD = String.raw`(?:[\w@%+=:,./~$\{\}-]|'[^']*'|"[^"\x60\\(]*")+`;
 const PROJECT_OPTION = `(?:-f|--file|-p|--project-name|--project-directory|--env-file|--profile)[= ]${WORD}`;
 /**
- * The arguments that may follow `up`: container names, and options that we know to be harmless.
- * `--no-recreate`, for example, would start old containers that we haven't checked.
+ * The arguments that may follow `up`: container names, and options that we know to be harmless. We
+ * leave out `--no-recreate`, for example, which would start old, unchecked containers.
  */
 const UP_ARGUMENT = [
   '--(?:build|no-build|force-recreate|remove-orphans|no-color|no-log-prefix|quiet-pull)',
@@ -33,8 +33,11 @@ const UP_ARGUMENT = [
   String.raw`\w[\w.-]*`,
 ].join('|');
 /**
- * Matches a single `docker compose up`. The group `context` is any `cd` and variable assignments
- * before it, `up` is the command itself, and `compose` is its part before the word "up".
+ * Matches a single `docker compose up`. For `cd /app && A=1 docker compose -f x up web`:
+ *
+ * - `context` is `cd /app && A=1 `.
+ * - `compose` is `docker compose -f x`.
+ * - `up` is `docker compose -f x up web`.
  */
 const COMPOSE_UP = new RegExp(
   `^(?<context>(?:cd +${WORD} *&& *)?(?:[A-Za-z_]\\w*=${WORD} +)*)(?:exec +)?` +
@@ -45,9 +48,9 @@ const COMPOSE_UP = new RegExp(
 const HINT = 'see the section on containers: quorate help services';
 
 /**
- * Returns the shell command that checks the Compose file of `command`, from the same directory and
- * with the same variables and options. Returns null unless `command` is a single `docker compose
- * up`, because we couldn't tell which file a longer script starts.
+ * Returns a shell command that checks the Compose file of `command`, with the same directory,
+ * variables and options. Returns null unless `command` is a single `docker compose up`. We can't
+ * tell which file a longer script would use.
  */
 export function composeCheckOf(command: string): string | null {
   const parts = COMPOSE_UP.exec(command.trim())?.groups;
@@ -55,7 +58,7 @@ export function composeCheckOf(command: string): string | null {
   return `${parts.context}/usr/bin/quorate services check-compose -- ${parts.compose}`;
 }
 
-/** Returns `command` with the check in front of it, or unchanged if it isn't a Compose command. */
+/** Puts the check in front of a single `docker compose up`. Other commands stay unchanged. */
 export function withComposeCheck(command: string): string {
   const parts = COMPOSE_UP.exec(command.trim())?.groups;
   if (parts === undefined) return command;

@@ -2,8 +2,9 @@
 //
 // By default, Docker starts containers in cgroups of its own, so they would survive the end of the
 // lease and run on two hosts at once. We therefore require options that put them in the service's
-// slice (slice.ts). We only see the text of the command, so we miss containers that a script
-// starts. Compose takes these options from its file, which compose.ts checks before each start.
+// slice (slice.ts). For Compose, these options are in its file, which compose.ts checks.
+//
+// We only see the text of the command, so we miss containers that a script starts.
 
 import { basename } from 'node:path';
 import type { Refusal } from '../../base/pure/refusal.ts';
@@ -18,7 +19,7 @@ const REMOTE_OPTION =
   /^(-H|-c|-r|--host|--context|--remote|--url|--connection|DOCKER_HOST|CONTAINER_HOST)(=|$)/;
 
 /**
- * Like `validateContainers`, but for the `run` command of a service file. That may also be a single
+ * Validates the `run` command of a service file. Unlike `validateContainers`, it accepts a single
  * `docker compose up`, whose Compose file is checked later.
  */
 export function validateRun(command: string, slice: string): Refusal {
@@ -65,8 +66,8 @@ function validateEngineCall(words: readonly string[], slice: string): Refusal {
   if (wordsBeforeAction.some((word) => REMOTE_OPTION.test(word))) {
     return `${quotedCommand} starts a container through another host, and quorate could not stop it in time`;
   }
-  // Podman's Quadlet units may detach. There, systemd watches Podman's monitor process, conmon,
-  // which lives as long as the container.
+  // Podman's Quadlet units may detach, because systemd watches their conmon process, which lives as
+  // long as the container.
   const isWatchedBySystemd = engine === 'podman' && optionValue(options, '--sdnotify') === 'conmon';
   if (
     !isWatchedBySystemd &&
@@ -93,8 +94,8 @@ function validateEngineCall(words: readonly string[], slice: string): Refusal {
 }
 
 /**
- * Refuses a Compose command if it starts containers. The only form whose file we can check
- * (compose.ts) has already been accepted by `validateRun`.
+ * Refuses a Compose command that starts containers. A `run` command that is a single `docker
+ * compose up` never gets here (see `validateRun`).
  */
 function validateCompose(program: string, words: readonly string[]): Refusal {
   if (!words.some((word) => /^(up|run|create|start|restart|scale|watch)$/.test(word))) return null;

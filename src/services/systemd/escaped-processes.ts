@@ -1,14 +1,15 @@
-// Finds and kills a service's processes that have left its slice, so that killing the slice
-// (slice.ts) would miss them.
+// Finds and kills the processes that have left a service's slice (slice.ts). Killing the slice
+// would miss them.
 //
 // A process starts in its parent's cgroup, but root can move it, as Podman does for a container.
-// Resource limits are inherited too, and stay the same after a move. So the unit's drop-in sets
-// `LimitLOCKS=`, which the kernel has ignored since 2.4.25, to a value that identifies the service.
-// We call that value the service's *mark*.
+// Resource limits are inherited too, and survive such a move. So we set the unit's `LimitLOCKS=` to
+// a value that identifies the service, called its *mark*. Linux has ignored that limit since
+// 2.4.25.
 //
-// The mark misses two cases. `su` and `runuser` can reset the limits, so login-sessions.ts keeps
-// their processes in the slice instead. And Docker's containers inherit their limits from its
-// daemon (see containers.ts).
+// The mark misses two cases:
+//
+// - `su` and `runuser` can reset the limits. login-sessions.ts keeps their processes in the slice.
+// - Docker's containers inherit their limits from its daemon (see containers.ts).
 
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, readdirSync, readSync } from 'node:fs';
@@ -18,8 +19,8 @@ import { readText } from '../../base/text-file.ts';
 const SHARED_DNS_SERVER = 'aardvark-dns';
 
 /**
- * Returns the service's mark. It depends on the machine id, because a host also sees the processes
- * of its containers, which may be quorate hosts themselves.
+ * Returns the service's mark. It includes the machine id, because we also see processes in
+ * containers, which may be quorate hosts with the same service.
  */
 export function markOf(service: string): number {
   const hash = createHash('sha256').update(`${readText('/etc/machine-id')}${service}`);
@@ -27,10 +28,11 @@ export function markOf(service: string): number {
 }
 
 /**
- * How many times we repeat the scan while marked processes remain. Without a limit, any user could
- * keep us waiting, by marking new processes, or by marking a process that is blocked on FUSE and
- * survives SIGKILL. Giving up is safe: a killed process runs no more code, and the repeated scans
- * catch children that it had just forked.
+ * How many times we repeat the scan while marked processes remain. The repeats catch children that
+ * were forked just before a kill. Giving up is safe, because a killed process runs no more code.
+ *
+ * Without a limit, any user could keep us waiting: by marking ever new processes, or one that is
+ * blocked on FUSE and survives SIGKILL.
  */
 const SCANS_MAX = 5;
 
@@ -78,8 +80,8 @@ const buffer = Buffer.alloc(4096);
 
 /**
  * Reads a file in /proc/PID, or returns '' on failure. This is faster than `readFileSync`, which
- * matters with thousands of processes. Take care before you add a file to `name`: any user can make
- * a read of `stat`, for example, block indefinitely.
+ * matters with thousands of processes. Take care before you allow other files: any user can make a
+ * read of `stat`, for example, block indefinitely.
  */
 function readProc(pid: number, name: 'limits' | 'comm'): string {
   try {

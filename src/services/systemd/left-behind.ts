@@ -36,8 +36,8 @@ const PROPERTIES = [
 type Unit = Record<(typeof PROPERTIES)[number], string>;
 
 /**
- * The targets that a host reaches at boot. We don't follow their dependencies, and we take the
- * mounts that they pull in to be the host's own.
+ * The targets that a host reaches at boot. We don't follow their dependencies. A mount that they
+ * want or require counts as the host's own.
  */
 const BOOT_TARGETS = [
   'sysinit.target',
@@ -114,9 +114,9 @@ function isHostMount(unit: Unit): boolean {
 }
 
 /**
- * Returns a mount's What= as its unit files configure it. We avoid systemd's property, because for
- * an active bind mount it names the underlying disk. We would then accept a service's first start
- * and refuse its second.
+ * Returns a mount's What= from its unit files. We avoid systemd's `What` property, because for an
+ * active bind mount it names the underlying disk. With it, we would allow a service's first start,
+ * but refuse the second, when the mount is active.
  */
 async function configuredSourceOf({ Id, What }: Unit): Promise<string> {
   const text = (await outputOf('systemctl', ['cat', Id])) ?? '';

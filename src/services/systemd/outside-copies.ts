@@ -60,8 +60,8 @@ export class OutsideCopies {
 }
 
 /**
- * Returns the PID in a PID file, or null. We let `dd` read it, because the file may be on a hung
- * mount, or its owner may have made it a FIFO or a link to a device.
+ * Returns the PID in a PID file, or null. We let `dd` read it, so that we can't get stuck: the file
+ * may be on a hung mount, or be a FIFO or a link to a device.
  */
 async function readPid(path: string): Promise<number | null> {
   const text = await outputOf('dd', [`if=${path}`, 'iflag=nofollow,nonblock', 'count=1']);

@@ -32,8 +32,8 @@ export async function untilQueuedTooLong(unit: string, signal: AbortSignal): Pro
 }
 
 /**
- * Parses a systemd time span such as `1min 30s`. Returns infinity for anything else, which includes
- * `infinity`, empty text, and spans of a day or more.
+ * Parses a systemd time span such as `1min 30s`. Returns infinity for `infinity`, for a day or
+ * more, and for anything else that it can't parse.
  */
 export function timeSpanMs(text: string): number {
   return text.split(' ').reduce((sumMs, part) => {

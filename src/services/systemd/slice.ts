@@ -12,7 +12,7 @@ export class Slice {
   /** The directory of the slice's cgroup. */
   readonly path: string;
 
-  /** Pass `containers` for the nested slice that holds the service's containers. */
+  /** With `part` set to 'containers', this is the nested slice for the service's containers. */
   constructor(service: string, part?: 'containers') {
     const prefix = `quorate-${escapeUnitName(service)}`;
     this.name = part === undefined ? `${prefix}.slice` : `${prefix}-${part}.slice`;
@@ -35,9 +35,8 @@ export class Slice {
 
   /** Starts the slice in a new cgroup. Returns why that failed, or null. */
   async recreate(): Promise<Refusal> {
-    // We stop the slice to make systemd remove the old cgroup. But stopping an inactive slice does
-    // nothing, so we start it first. An inactive slice can have a cgroup, because systemd creates
-    // one for an enabled unit without starting the slice.
+    // systemd only removes the old cgroup when it stops an active slice. An inactive slice can have
+    // a cgroup too, created for an enabled unit. So we start the slice, and then stop it.
     for (const verb of existsSync(this.path) ? ['start', 'stop'] : []) {
       const problem = await systemctl([verb, this.name]);
       if (problem !== null) return problem;
@@ -55,7 +54,7 @@ export class Slice {
     try {
       writeFileSync(join(this.path, 'cgroup.kill'), '1', { flag: 'r+' });
     } catch {
-      // There is no cgroup. systemd may remove it at any time.
+      // Usually, there is no cgroup. systemd may remove it at any time.
     }
   }
 }
