@@ -20,8 +20,8 @@ export const CHECK_EVERY_MS = { min: 100, default: 5000, max: 24 * 3_600_000 };
 export const CHECK_FAILURE_THRESHOLD = 3;
 
 /**
- * Parses a health check. Text that starts like a URL must use http, https or tcp. We reject a bare
- * HOST:PORT, which is most likely a URL without its protocol. Anything else is a shell command.
+ * Parses a health check: an http, https or tcp URL, or else a shell command. We reject other URLs,
+ * and also a bare HOST:PORT, which is most likely a URL without its protocol.
  */
 export function parseCheck(text: string): ParseResult<CheckTest> {
   if (/^[\w.-]+:\d+(\/|$)/.test(text)) {
@@ -35,7 +35,7 @@ export function parseCheck(text: string): ParseResult<CheckTest> {
     ? new URL(text)
     : { protocol: '', hostname: '', port: '' };
   if (protocol === 'http:' || protocol === 'https:') return ok({ kind: 'http', url: text });
-  // A URL puts an IPv6 address in brackets, which we remove so that a socket can connect to it.
+  // Remove the brackets around an IPv6 address, which a socket doesn't accept.
   if (protocol === 'tcp:' && hostname !== '' && Number(port) > 0) {
     return {
       kind: 'ok',

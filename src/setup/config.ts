@@ -73,8 +73,8 @@ export const builder = (yargs: Argv) =>
 export const handler = async (): Promise<number> => EXIT.usage;
 
 /**
- * Returns the options that the agent would have after its next restart. Unless the user names a
- * settings file, we read `defaultFile` if it exists.
+ * Returns the options that the agent would have after its next restart. If the user names no
+ * settings file, we read `defaultFile`, provided that it exists.
  */
 function optionsAtNextStart(args: SettingArgs, io: Io, defaultFile: string) {
   const QUORATE_CONFIG = io.env.QUORATE_CONFIG || (existsSync(defaultFile) ? defaultFile : '');
@@ -89,8 +89,8 @@ export async function checkSettings(
   serviceFiles = serviceNames().map(serviceFilePath),
 ): Promise<number> {
   const { configFile } = optionsAtNextStart(args, io, defaultFile);
-  // When we check this host's own settings, we check its service files too. A broken one is easy to
-  // miss, because the service keeps running on its last good definition until the next restart.
+  // With the host's default settings file, check the service files too. A broken one is easy to
+  // miss, because the service keeps its last good definition until the next restart.
   if (configFile === defaultFile) {
     for (const file of serviceFiles.filter(isReadable)) readServiceFile(file);
   }

@@ -27,7 +27,7 @@ import { JoinProgress } from './up/join-progress.ts';
 import { promptForKey } from './up/key-prompt.ts';
 import { isOwnAddress } from './up/own-addresses.ts';
 
-/** The time that the progress line shows as allowed for starting the agent. We don't enforce it. */
+/** The progress line shows this as the timeout for starting the agent. We don't enforce it. */
 const START_TIMEOUT_MS = 90_000;
 
 export const command = 'up [host]';
@@ -58,8 +58,8 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   const existing = readExistingState();
   const key = peer === null ? null : await promptForKey(io, peer, existing.keyring !== null);
   refuseOtherCluster(existing, key);
-  // A member has to leave before it takes the role `gossip`, in which it doesn't vote. Otherwise,
-  // the cluster would go on counting on its vote.
+  // A member must leave before it takes the role `gossip`. It would stop voting, but the cluster
+  // might still count on its vote.
   if (args.role === 'gossip' && existing.clusterId !== null) {
     throw new Failure(
       EXIT.failure,
@@ -78,8 +78,8 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
     },
   );
 
-  // A host that has left the cluster, or has a new disk, may still list the others in its settings.
-  // Its agent will then join them, so we must not present it as the first host of a new cluster.
+  // A host that has left the cluster, or has a new disk, may still have the others as its seeds.
+  // Its agent will join them, so don't announce it as the first host of a new cluster.
   const joinTarget =
     peer ?? (seed === null && existing.clusterId === null ? peerFromSettings() : null);
   return await new JoinProgress(args, joinTarget, existing).finish();

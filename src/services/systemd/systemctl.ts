@@ -1,5 +1,5 @@
 // Runs `systemctl` and `journalctl`, and parses their output. Nothing here may block the event
-// loop, which also has to extend every service's deadline.
+// loop, or services would be killed because nobody extends their deadlines.
 
 import { execFile } from 'node:child_process';
 import type { Refusal } from '../../base/pure/refusal.ts';
@@ -7,7 +7,7 @@ import { SERVICE_LIMITS } from '../service-types.ts';
 
 /** How long we wait for a program by default. systemd may be busy, or even stopped. */
 const TIMEOUT_MS = 10_000;
-/** The `ExecMainCode` of a process that exited, rather than died of a signal (<signal.h>). */
+/** `ExecMainCode` has this value if the process exited, and wasn't killed by a signal. */
 const CLD_EXITED = '1';
 
 export interface UnitState {
@@ -18,7 +18,7 @@ export interface UnitState {
   readonly isActive: boolean;
   /** The PID of the unit's main process, or 0 if there is none. */
   readonly mainPid: number;
-  /** systemd has no exit status for the main process, as when a condition kept it from starting. */
+  /** The main process has no exit status, for example because a condition kept it from starting. */
   readonly hasNoExitStatus: boolean;
   /** Why the unit ended, such as `exit code 1`. */
   readonly reason: string;
@@ -27,8 +27,8 @@ export interface UnitState {
 }
 
 /**
- * Runs systemctl, and returns its error message, or null on success. A `timeoutMs` of 0 waits
- * forever.
+ * Runs systemctl. Returns null on success, or else an error message. A `timeoutMs` of 0 means no
+ * timeout.
  */
 export function systemctl(args: readonly string[], timeoutMs = TIMEOUT_MS): Promise<Refusal> {
   return new Promise((resolve) => {
@@ -38,7 +38,7 @@ export function systemctl(args: readonly string[], timeoutMs = TIMEOUT_MS): Prom
   });
 }
 
-/** Escapes hyphens, which would separate two levels of a path in a slice or instance name. */
+/** Escapes hyphens, which systemd reads as path separators in slice and instance names. */
 export function escapeUnitName(name: string): string {
   return name.replaceAll('-', '\\x2d');
 }
@@ -113,11 +113,10 @@ export async function stateOf(unit: string): Promise<UnitState | null> {
 }
 
 /**
- * Returns the last `count` lines that one run of a unit has printed, with long lines truncated.
+ * Returns the last `count` lines of output from one run of a unit, with long lines truncated.
  *
- * A single journal entry can have any length and any number of lines. Without these limits, it
- * could make the supervisor's report too large for the agent, and the cluster would then no longer
- * know which services and addresses this host has.
+ * The output goes into our report to the agent, and one journal entry can be of any size. If the
+ * report got too large, the cluster would no longer learn this host's services and addresses.
  */
 export async function outputOfRun(invocation: string, count: number): Promise<readonly string[]> {
   if (invocation === '') return [];

@@ -1,4 +1,4 @@
-// Controls the agent's systemd unit, and finds out why when that fails.
+// Controls the agent's systemd unit, and reads the agent's log to explain a failure.
 
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';

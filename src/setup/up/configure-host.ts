@@ -1,6 +1,5 @@
-// The first half of `quorate up`: writes the key and the settings file, and starts the agent with
-// them. The second half is in join-progress.ts. *Seeds* are the hosts that the agent contacts to
-// find its cluster, and the `join` setting lists them.
+// Writes the key and the settings file for `quorate up`, and starts the agent. *Seeds* are the
+// hosts that the agent contacts to find its cluster. The `join` setting lists them.
 
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import {
@@ -26,7 +25,7 @@ import { defaultAdvertisedAddress } from './own-addresses.ts';
 interface HostPlan {
   readonly existing: ExistingState;
   /**
-   * The cluster key that the user gave. If it is null, we keep our key, or generate the first one.
+   * The cluster key that the user gave. Null means keep our key, or generate one if we have none.
    */
   readonly key: Key | null;
   /** The host that the user named on the command line, if any. It may be our own address. */
@@ -36,8 +35,8 @@ interface HostPlan {
 }
 
 /**
- * Updates the key and the settings, and then enables and starts the agent. An agent that is already
- * running is restarted only if its key, its role or its seed has changed.
+ * Updates the key and the settings, and then enables and starts the agent. A running agent is
+ * restarted only for a new key, role or seed. A host that is already a member ignores `seed`.
  */
 export async function configureHost({ existing, key, seed, role }: HostPlan): Promise<void> {
   // The agent runs as another user, and has to be able to read the settings.
@@ -49,19 +48,19 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
   const oldSettings = readFileSync(SETTINGS_FILE, 'utf8');
   const { entries } = readConfigFile(SETTINGS_FILE);
   let settings = role === null ? oldSettings : withSetting(oldSettings, 'role', role);
-  // We don't have to come up with seeds if the settings already list some. Nor do we if they set
+  // The settings need no seeds from us if they already list some. The same goes if they set
   // `max-voters`, which we take as the sign of a single-host cluster.
   const isConfigured = entries.has('join') || entries.has('max-voters');
   if (existing.clusterId === null && (seed !== null || !isConfigured)) {
     settings = withSetting(settings, 'join', [seed ?? (await defaultAdvertisedAddress())]);
   }
-  // We decide on the restart before the next step adds seeds for an existing member. A restart
-  // moves this host's services, and the member works without those seeds for now.
+  // The seeds that we add below don't call for a restart. The member works without them for now,
+  // and a restart would move its services.
   const needsRestart = settings !== oldSettings;
 
-  // A member without seeds in its settings was started by hand, with the seeds on the command line.
-  // We list the known members instead. Without seeds, the agent would advertise the address of its
-  // default route, which the others may not be able to reach.
+  // This member has no seeds in its settings, so it was started by hand. Use the known members as
+  // seeds. Without any, the agent would advertise the address of its default route, which the
+  // others may not be able to reach.
   if (existing.clusterId !== null && !isConfigured) {
     settings = withSetting(settings, 'join', seedsOf(existing.members));
   }
@@ -71,9 +70,9 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
     for (const path of [keyringPath(STATE_DIR), DEFAULT_KEY_FILE]) rmSync(path, { force: true });
     makeKeyFile(DEFAULT_KEY_FILE, key ?? undefined);
   } else if (!existsSync(DEFAULT_KEY_FILE) && !entries.has('key-file')) {
-    // The key is only in the state directory, so we copy it to /etc/quorate, whose backup would be
-    // useless without it. We never copy the built-in loopback key, which is public. The agent would
-    // trust that key if it came from the key file.
+    // The key is only in the state directory. Copy it to /etc/quorate, so that a backup of the
+    // settings includes it. Never copy the built-in loopback key: it is public, and the agent would
+    // trust it if it came from the key file.
     const secret = existing.keyring.all.find(({ id }) => id !== Key.LOOPBACK.id);
     if (secret !== undefined) makeKeyFile(DEFAULT_KEY_FILE, secret.key);
   }
@@ -83,7 +82,7 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
   await controlUnit(needsRestart ? 'restart' : 'start', 'quorate.service');
 }
 
-/** Returns the members' addresses as a value for `join`, sorted and cut to the allowed number. */
+/** Returns the members' addresses as a sorted list for `join`, up to `LIMITS.seedsMax`. */
 export function seedsOf(members: readonly { readonly address: string }[]): string[] {
   const addresses = members.map(({ address }) => shortSeed(address)).sort();
   return addresses.slice(0, LIMITS.seedsMax);
@@ -92,8 +91,7 @@ export function seedsOf(members: readonly { readonly address: string }[]): strin
 /** Replaces the contents of the settings file with `text`. */
 export function writeSettings(text: string): void {
   try {
-    // If the settings file is a symbolic link, we replace its target. The target's mode is what
-    // protects any passwords in the settings.
+    // Follow a symbolic link and replace its target, whose mode protects any passwords in it.
     replaceFile(existsSync(SETTINGS_FILE) ? realpathSync(SETTINGS_FILE) : SETTINGS_FILE, text);
   } catch (error) {
     throw new Failure(

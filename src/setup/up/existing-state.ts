@@ -15,8 +15,8 @@ export interface ExistingState {
   /** This host's cluster keys, or null if it has none yet. */
   readonly keyring: Keyring | null;
   /**
-   * The id of the cluster that this host is a member of. It is null if the host isn't in one, for
-   * example because it is new or still waiting for others. It is then free to join any cluster.
+   * The id of this host's cluster. It is null if the host is free to join any cluster, for example
+   * because it is new or still waiting for others.
    */
   readonly clusterId: string | null;
   /** The members of this host's cluster as it last knew them, including the host itself. */

@@ -9,9 +9,8 @@ export const COPY_COMMAND_HINT =
   'run `quorate up` on a host in the cluster. It prints the full command for this one';
 
 /**
- * Reads the cluster key from stdin. If the host already has a key, an empty line keeps that key,
- * and we return null. We don't take the key as an argument, because any user on the host can see a
- * process's arguments.
+ * Reads the cluster key from stdin, because any user on the host could see an argument. Returns
+ * null if the line is empty and the host already has a key, which it then keeps.
  */
 export async function promptForKey(io: Io, seed: string, hasKey: boolean): Promise<Key | null> {
   const hint = hasKey
@@ -40,8 +39,8 @@ function parseKey(text: string): Key {
 }
 
 /**
- * Returns the command that joins another host to our cluster through `host`. The command contains
- * the key, which we read from disk again, since the cluster may have rotated it.
+ * Returns the command that makes a new host join our cluster through `host`. It contains the key,
+ * which we reread from disk in case the cluster has rotated it.
  */
 export function joinCommand(host: string): string {
   const key =

@@ -29,7 +29,7 @@ export function isOwnAddress(seed: string): boolean {
   return endpoint.kind === 'address' && listInterfaces().some(({ host }) => host === endpoint.host);
 }
 
-/** Returns this host's addresses besides `advertised` that other hosts might be able to reach. */
+/** Returns this host's addresses, except for `advertised`, loopback and link-local ones. */
 export function otherAddresses(advertised: string): string[] {
   const hosts = listInterfaces().map(({ host }) => host);
   return [...new Set(hosts)].filter(
