@@ -1,18 +1,17 @@
 // The entry point of `npm run sim`, and the place to start reading the simulator.
 //
 // The simulator runs the real protocol code on simulated hosts with a virtual clock (world/).
-// Meanwhile, *checkers* watch for violations of the invariants in src/quorum/RULES.md (checkers/).
-// All randomness comes from a seed, so every run can be replayed. There are three ways to drive it:
+// *Checkers* watch for violations of the invariants in src/quorum/RULES.md (checkers/). All
+// randomness comes from a seed, so every run can be replayed. There are three ways to drive it:
 //
-// - A *scene* schedules its faults and expectations in advance, and the seed fills in the details
+// - A *scene* plans its faults and expectations in advance, and the seed fills in the details
 //   (scenes/, run.ts).
 // - A *story* is a short race between a few actions. We play it under many *schedules*, which vary
 //   what arrives first, what is lost and which host crashes (explore/).
-// - A *script* is an ordinary test that controls a cluster step by step (script/). Scripts run
-//   under vitest rather than from here.
+// - A *script* is a vitest test that controls a cluster step by step (script/).
 //
 // To test the checkers themselves, we play *mutants*: copies of the protocol with one rule removed
-// (mutants.ts, hunt.ts). Long jobs run in worker threads (workers.ts).
+// (mutants.ts, hunt.ts).
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -143,7 +142,7 @@ async function runCommand(flags: Flags, workers: WorkerPool): Promise<boolean> {
   }
   if (flags.explore !== undefined) return exploreStories(flags.explore, seed, flags, workers);
   if (flags.mutate === 'list') {
-    // Print bare names, for use in shell loops, and skip the mutants that no checker should catch.
+    // Print bare names for shell loops. Skip the mutants that are meant to be harmless.
     for (const { name, caughtBy } of MUTANTS) if (caughtBy !== null) print(name);
     return true;
   }
@@ -254,7 +253,7 @@ async function playManySeeds(
   return printVerdict(totals.problem);
 }
 
-/** Prints the description of a violation, or says that there was none and returns true. */
+/** Prints the lines that describe a violation. Returns true if there are none. */
 function printVerdict(problem: readonly string[]): boolean {
   for (const line of problem) print(line);
   if (problem.length === 0) print('every invariant held');

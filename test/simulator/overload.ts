@@ -1,6 +1,6 @@
-// Measures how a cluster that is short of CPU recovers from an outage. The budget for traffic (R14
-// in src/quorum/RULES.md) should keep retries from overloading it, and L6 limits the recovery time.
-// Both tests/overload.test.ts and scripts/bench/overload.ts use this.
+// Measures how a cluster that is short of CPU recovers from an outage. Agents limit their traffic
+// so that retries don't overload the cluster (R14 in src/quorum/RULES.md), and it must recover in
+// bounded time (L6).
 //
 // The cluster is *healthy* when every host has a lease and lists all hosts as alive.
 
@@ -11,9 +11,7 @@ export interface Outage {
   readonly hosts: number;
   /** How many of the hosts vote. The default is 7. */
   readonly voters?: number;
-  /**
-   * The CPU time to send or handle a datagram. With a core to itself, a host needs about 0.2 ms.
-   */
+  /** The CPU time to send or handle a datagram. It is about 0.2 ms on a dedicated core. */
   readonly datagramMs: number;
   readonly outageMs: number;
   /** If true, all hosts lose their power instead of their network. */
@@ -36,7 +34,7 @@ export interface OutageFigures {
 const CALM_MS = 3000;
 /** How long we wait for the cluster to become healthy. */
 const GIVE_UP_MS = 30_000;
-/** The cluster has recovered once it stays healthy this long, which is a little over a lease. */
+/** The cluster counts as recovered once it stays healthy this long: a little over a lease. */
 const STABLE_MS = 3250;
 const POLL_MS = 250;
 
@@ -74,8 +72,8 @@ export function measureOutage(outage: Outage): OutageFigures {
 }
 
 /**
- * Runs the world until the cluster has been healthy for `stableMs`. Returns how long it took until
- * that period began, or Infinity if that is more than GIVE_UP_MS.
+ * Runs the world until the cluster has stayed healthy for `stableMs`. Returns the time until the
+ * start of that healthy period, or Infinity if it would exceed GIVE_UP_MS.
  */
 function timeUntilHealthy(world: World, stableMs: number): number {
   const fromMs = world.nowMs;
@@ -96,7 +94,7 @@ function isHealthy({ hosts }: World): boolean {
   );
 }
 
-/** Sorts the times into one-second buckets aligned with `fromMs`, and returns the largest count. */
+/** Returns the largest number of timestamps in any one second, counting seconds from `fromMs`. */
 function peakPerSecond(timesMs: readonly number[], fromMs: number): number {
   const counts = new Map<number, number>();
   for (const atMs of timesMs) {

@@ -1,10 +1,9 @@
-// Measures the network round-trip time that each timing profile can cope with, for the table in
+// Measures the network round-trip time that each timing profile tolerates, for the table in
 // src/manual/partitions.md.
 //
-// It isn't enough that the hosts keep their leases, because they do so even on a network that is
-// too slow for the cluster to be useful. A round-trip time only *suits* a profile if it causes no
-// false alarm, and failover isn't much slower than on a LAN. A *false alarm* is a suspicion, a
-// fence or a stopped command while all hosts are up.
+// Hosts keep their leases even on a network that is too slow to be useful, so we ask for more: no
+// false alarms, and a failover that isn't much slower than on a LAN. A *false alarm* is a
+// suspicion, a fence or a stopped command while all hosts are up.
 
 import { assert } from '../../src/base/pure/assert.ts';
 import { pauseLimitMs, type Timings } from '../../src/base/pure/timings.ts';
@@ -14,9 +13,8 @@ import { World } from './world/world.ts';
 
 const HOST_COUNT = 3;
 /**
- * How many failovers we measure for each round-trip time. With the profile `local` and a round trip
- * of 200 ms, the slowdown exceeds SLOWDOWN_MAX by only 4 %. Fewer trials couldn't tell that from
- * chance.
+ * How many failovers we measure for each round-trip time. The closest call is the profile `local`
+ * at 200 ms, which fails by only 4 %. It takes this many trials to see that reliably.
  */
 const TRIALS = 31;
 const LAN_ROUND_TRIP_MS = 1;
@@ -27,8 +25,8 @@ const JITTER = 0.2;
 const SLOWDOWN_MAX = 1.4;
 
 /**
- * Returns a round-trip time that suits the profile. We start with one so long that it leaves no
- * time to renew a lease, and halve it until it suits.
+ * Returns the longest tolerated round-trip time in a halving series. The series starts with a time
+ * so long that no lease could be renewed.
  */
 export function suitedRoundTripMs(timings: Timings): number {
   const onLanMs = medianFailoverMs(timings, LAN_ROUND_TRIP_MS);
@@ -54,9 +52,9 @@ function medianFailoverMs(timings: Timings, roundTripMs: number): number | null 
 }
 
 /**
- * Runs one trial: new hosts form a cluster and run a command under a lock, until the holder loses
- * power. Returns how long it takes until another host runs the command. Returns null if a stage
- * times out, or if there is a false alarm while we wait to cut the power.
+ * Runs one trial: new hosts form a cluster, one runs a command under a lock, and then it loses
+ * power. Returns the time until another host runs the command. Returns null if a stage times out,
+ * or if there is a false alarm before the power loss.
  */
 function measureFailoverMs(timings: Timings, roundTripMs: number, seed: number): number | null {
   const { profile, leaseMs } = timings;

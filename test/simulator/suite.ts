@@ -1,12 +1,12 @@
 // The checks of `npm run sim -- --suite`, in six parts. main.ts explains scenes, stories and
-// mutants, and src/quorum/RULES.md defines R13 and L1.
+// mutants.
 //
-// - `scenes`: the long scenes, which `npm test` skips, end as expected.
-// - `failover-delay`: the short scenes violate no invariant while the failover delay (R13) changes
-//   at random.
+// - `scenes`: the long scenes pass. `npm test` skips them.
+// - `failover-delay`: the short scenes pass while the failover delay changes at random (R13 in
+//   src/quorum/RULES.md).
 // - `mutants`: each mutant is caught by its checker, unless it's meant to be harmless.
 // - `graphs`: whichever links between four voters work, a connected majority is quorate (L1).
-// - `stories`: no explored schedule violates an invariant, and the search does catch some mutants.
+// - `stories`: no explored schedule violates an invariant, and exploring catches selected mutants.
 // - `seeds`: a selection of randomized scenes passes with many seeds.
 
 import { describeExploration, STORIES, STORY_MUTANTS } from './explore/index.ts';
@@ -18,8 +18,8 @@ import type { WorkerPool } from './workers.ts';
 type Print = (line: string) => void;
 
 /**
- * Limits how many seeds `playRandomSeeds` plays. With a limit on `runs` rather than on `seconds`,
- * the result doesn't depend on the machine's speed.
+ * Limits how many seeds `playRandomSeeds` plays. Use `runs` rather than `seconds` for a result that
+ * doesn't depend on the machine's speed.
  */
 interface SeedBudget {
   /** The first seed. The parts `scenes`, `failover-delay` and `stories` use it too. */
@@ -30,29 +30,25 @@ interface SeedBudget {
   readonly seconds: number;
 }
 
-/**
- * Four voters have 12 one-way links, and each link either works or doesn't, which makes 2^12
- * graphs.
- */
+/** Four voters have 12 one-way links. Each is up or down, which makes 2^12 graphs. */
 const GRAPH_COUNT = 4096;
 /** A scene counts as short if it simulates at most this much time. */
 const SHORT_SCENE_MS_MAX = 600_000;
 
 /**
- * How many schedules we play of each story. That is enough for all schedules with one deviation
- * from the normal order of events, and for some with two (explore/schedule.ts).
+ * How many schedules we play of each story. This covers all schedules that deviate once from the
+ * normal order of events, and some that deviate twice (explore/schedule.ts).
  */
 const SCHEDULES_PER_STORY = 400;
 /**
- * How many schedules we play of a story with a mutant planted in it. That is enough for all
- * schedules with two deviations. With only a sample, catching the mutant would be a matter of luck.
+ * How many schedules we play of a story to catch a mutant. This covers all schedules that deviate
+ * twice, so that the result doesn't depend on luck.
  */
 const SCHEDULES_PER_MUTANT = 5000;
 
 /**
- * The scenes that are too long for `npm test`, with the size at which the suite plays them. At full
- * size they simulate a day or more, but we cut `worst-clocks` to a tenth. Each then takes about ten
- * seconds.
+ * The scenes that are too long for `npm test`, since they simulate a day or more. The overrides
+ * keep each to about ten seconds of real time. Null means the scene's default.
  */
 export const LONG_SCENES: ReadonlyMap<string, Pick<RunSettings, 'nodes' | 'untilMs'>> = new Map([
   ['worst-clocks', { nodes: null, untilMs: 10_000_000 }],

@@ -29,7 +29,8 @@ export class WorkerPool {
   readonly #waiting: ((worker: Worker) => void)[] = [];
 
   constructor(count: number) {
-    // The simulator runs as one bundle, so each thread starts in main.ts, which calls `serveTasks`.
+    // The simulator is bundled, so this URL is the whole program. In a thread, main.ts calls
+    // `serveTasks`.
     this.#threads = Array.from({ length: count }, () => new Worker(fileURLToPath(import.meta.url)));
     this.#idle = [...this.#threads];
   }
@@ -53,8 +54,8 @@ export class WorkerPool {
   }
 
   /**
-   * Plays `runs` consecutive seeds on all threads, beginning with `settings.seed`. Starts no more
-   * seeds after a violation, or once `Date.now()` reaches `deadlineMs`.
+   * Plays `runs` consecutive seeds, spread over the threads and beginning with `settings.seed`.
+   * Stops early after a violation, or once `Date.now()` reaches `deadlineMs`.
    */
   async playSeeds(
     settings: RunSettings,

@@ -1,13 +1,12 @@
-// Invariant I12 (src/quorum/RULES.md): the answer to a command agrees with the cluster state.
+// Invariant I12 (src/quorum/RULES.md): an agent's answer to a command is true. A *command* here is
+// a request to the agent, such as to stop a service or to forget a host.
 //
-// An operator who is told that a service is stopped starts working on its data, and one who is told
-// that a change was refused assumes that nothing changed. Either answer can be false while all the
-// other invariants hold. So the answer `done` needs a decided cluster state that shows the change.
-// After a definite refusal, no cluster state may make that change, unless another command asked for
-// it too.
+// - After the answer `done`, a decided cluster state must show the change.
+// - After a definite refusal, no cluster state may make the change, unless another command asked
+//   for it too.
 //
-// We watch the commands that go into each node (the state machine inside an agent) and the results
-// that come out, and compare them with the cluster states that the nodes write to disk.
+// Operators rely on these answers: for example, they edit a service's data once it is reported as
+// stopped. We compare each answer with the cluster states that the nodes write to disk.
 // expected-effects.ts says which change each command asks for.
 
 import type {
@@ -28,7 +27,7 @@ export class Answers implements Checker {
   readonly #world: World;
   /** The history of each cluster, by cluster id. */
   readonly #histories = new Map<string, History>();
-  /** Each host's unanswered commands, by the ticket number that their results will carry. */
+  /** Each host's unanswered commands, by ticket number. */
   readonly #unanswered = new Map<
     Host,
     Map<number, { readonly issued: IssuedCommand; readonly history: History }>
@@ -51,7 +50,7 @@ export class Answers implements Checker {
     return null;
   }
 
-  /** Starts to track a command that a node has received, if it asks for a change of the state. */
+  /** Starts to track a command, if it asks for a change of the cluster state. */
   #trackCommand(host: Host, ticket: number, command: Command): void {
     const { node } = host.process!;
     const { clusterId } = node;
@@ -106,13 +105,13 @@ interface IssuedCommand {
   readonly command: Command;
   readonly expected: ExpectedEffect;
   /**
-   * The version that the agent held when the command was issued, or the newest one on any node if
-   * `needsCurrentClusterState` is set. Older versions can't confirm the command.
+   * The oldest version that can confirm the command. This is the agent's own version when the
+   * command was issued. With `needsCurrentClusterState`, it is the newest on any node at that time.
    */
   readonly fromVersion: number;
   /**
-   * The last version that this command may cause. It is infinite until an answer rules out later
-   * versions, and 0 if the command must have no effect at all.
+   * The last version in which the command may take effect, or 0 if it must have no effect. It is
+   * Infinity until an answer limits it.
    */
   lastVersion: number;
   /** The error code if the command was definitely refused, and otherwise null. */
@@ -120,22 +119,22 @@ interface IssuedCommand {
 }
 
 /**
- * The commands and the decided cluster states of one cluster. We keep only the first copy of each
- * version, since cluster-states.ts checks that all disks agree.
+ * The commands and the decided cluster states of one cluster. We record each version only once,
+ * since cluster-states.ts checks that all disks agree on it.
  */
 class History {
   readonly commands: IssuedCommand[] = [];
   readonly #clusterStates = new Map<number, ClusterState>();
   #newestVersion = 0;
   /**
-   * The `done` answers that we have yet to check. An agent uses a cluster state before it writes it
-   * (R5), so we may see an answer before the version that justifies it.
+   * The `done` answers that we can't check yet. An agent uses a version before writing it to disk
+   * (R5), so an answer can come before we have seen its version.
    */
   #uncheckedDones: { readonly issued: IssuedCommand; readonly version: number }[] = [];
 
   /**
-   * Returns the id that had this name in `version`, or in the newest written version if that is
-   * older.
+   * Returns the id that had this name in `version`. If nobody has written that version yet, uses
+   * the newest one.
    */
   idOf(name: string, version: number): NodeId | undefined {
     const clusterState = this.#clusterStates.get(Math.min(version, this.#newestVersion));
@@ -163,8 +162,8 @@ class History {
       this.#uncheckedDones.push({ issued, version });
       return this.#checkDoneAnswers();
     }
-    // These two errors aren't definite refusals, because the change may still happen: either no
-    // majority answered, or a leave was interrupted.
+    // After these two errors, the change may still happen: no majority answered, or a leave was
+    // interrupted. So they aren't definite refusals.
     if (
       result.code === 'not-confirmed' ||
       (result.code === 'leaving' && issued.command.kind === 'leave')
@@ -187,8 +186,8 @@ class History {
   }
 
   /**
-   * Checks each `done` answer whose version has been written by now. Describes the first answer
-   * that no cluster state justified, or returns null.
+   * Checks the `done` answers whose version has been written by now. Describes the first false one,
+   * or returns null.
    */
   #checkDoneAnswers(): string | null {
     const due = this.#uncheckedDones.filter(({ version }) => version <= this.#newestVersion);
@@ -206,8 +205,8 @@ class History {
   }
 
   /**
-   * Describes a change that this version makes although it was refused, and no other command can
-   * account for it. Returns null if there is no such change.
+   * Returns a violation if this version carries out a refused command, or else null. The change is
+   * allowed if another command can account for it.
    */
   #findRefusedChange(version: number): string | null {
     const before = this.#clusterStates.get(version - 1);

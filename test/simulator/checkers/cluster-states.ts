@@ -1,14 +1,14 @@
-// Invariants I2 and I3 (src/quorum/RULES.md): the cluster states of one cluster form a single,
+// Invariants I2 and I3 (src/quorum/RULES.md): the versions of a cluster's state form a single,
 // legal chain.
 // - Each version has one value, and no version is skipped.
 // - A session never reopens, and each id and each name has at most one open session.
 // - Every lock belongs to an open session, and fencing tokens never decrease.
-// - Majorities of consecutive epochs share a voter, and the voters change at most once per
-//   T_reconfig / (1 + ρ), where ρ is the clocks' rate error. A lone voter is exempt from both (R7).
+// - Each change of the voters begins a new *epoch*. Majorities of consecutive epochs share a voter,
+//   and an epoch lasts at least T_reconfig plus the failover delay, allowing for clock error. A
+//   lone voter is exempt from both rules (R7).
 // - The voter limit never changes, and the timing profile never gets shorter.
 //
-// We intercept every cluster state that any node asks to have written to disk. A version that we
-// have seen before must have the same value, and a new one is checked against its predecessor.
+// We check each cluster state when a node asks to write it to disk.
 
 import {
   CLOCK_RATE_ERROR,
@@ -31,9 +31,7 @@ interface ChainLink {
 export class ClusterStates implements Checker {
   readonly rule = 'I2-I3-one-chain-of-states';
   readonly #world: World;
-  /**
-   * The objects that we have already checked, so that we can skip them when they are written again.
-   */
+  /** The objects that we have already checked, and can skip when they are written again. */
   readonly #checked = new WeakSet<ClusterState>();
   /** Every cluster state so far, by cluster id and version. */
   readonly #chains = new Map<string, Map<number, ChainLink>>();
@@ -50,8 +48,8 @@ export class ClusterStates implements Checker {
   }
 
   /**
-   * Whether every majority of this epoch overlaps every majority of the next, as `canVotersFollow`
-   * defines it. We must have seen both epochs already.
+   * Whether this epoch's majorities overlap the next one's, or needn't (see `canVotersFollow`). We
+   * must have seen both epochs already.
    */
   doMajoritiesOverlap(cluster: string, epoch: number): boolean {
     return canVotersFollow(this.votersOf(cluster, epoch)!, this.votersOf(cluster, epoch + 1)!);
@@ -87,8 +85,7 @@ export class ClusterStates implements Checker {
     this.#voters.get(cluster)![clusterState.epoch] = clusterState.voters.map(({ id }) => id);
     const before = chain.get(clusterState.version - 1);
     if (before === undefined) {
-      // A recovered cluster begins at a higher version, so we accept any version as a chain's
-      // first.
+      // A recovered cluster doesn't begin at version 1, so a chain may start at any version.
       return clusterState.version === 1 || chain.size === 1
         ? null
         : `version ${clusterState.version} has no predecessor`;
@@ -116,7 +113,7 @@ export class ClusterStates implements Checker {
         last?.number === session.number &&
         last.end === null &&
         last.incarnation.lo === session.incarnation.lo;
-      // A session's number is the version that opened it, so a new one must have this version.
+      // A session's number is the version that opened it, so a new session's is `next.version`.
       if (!isSame && session.number !== next.version) {
         return `${transition} the session ${session.number} of ${session.name} opens again`;
       }
@@ -149,7 +146,7 @@ export class ClusterStates implements Checker {
     if (PROFILES[next.profile].failMs < PROFILES[previous.profile].failMs) {
       return `${transition} the profile gets shorter`;
     }
-    // A version that lowers the failover delay must keep the voters waiting for the old one,
+    // When a version lowers the failover delay, the voters must still wait for the old delay,
     // because some members may not have heard of the change yet (R13).
     if (
       next.failoverDelay.longestMs < previous.failoverDelay.ms &&
@@ -194,15 +191,15 @@ export class ClusterStates implements Checker {
 }
 
 /**
- * Whether the `next` voters can succeed the `previous` ones. In general, every majority of one must
- * overlap every majority of the other. A lone voter is the exception: it decided the next epoch
- * itself, so it has stopped acknowledging under the old one.
+ * Whether the voters may change from `previous` to `next`. Every majority of one must overlap every
+ * majority of the other. A lone voter that keeps its vote is exempt: it decided the change itself,
+ * so it no longer acknowledges heartbeats under the old epoch.
  */
 function canVotersFollow(previous: readonly string[], next: readonly string[]): boolean {
   if (previous.length === 1 && next.includes(previous[0]!)) return true;
   const sharedCount = previous.filter((voter) => next.includes(voter)).length;
-  // Counts the shared voters that a majority must include, even if it has all the unshared ones. If
-  // the two counts add up to more than there are shared voters, some voter is in both majorities.
+  // The fewest shared voters that a majority can contain. If the counts for the two sets add up to
+  // more than `sharedCount`, some voter is in both majorities.
   const sharedInMajority = ({ length }: readonly string[]): number =>
     Math.max(0, Math.floor(length / 2) + 1 - (length - sharedCount));
   return sharedInMajority(previous) + sharedInMajority(next) > sharedCount;

@@ -1,12 +1,10 @@
 // Invariant: once the faults stop, the member lists converge on the truth.
 //
-// A scene announces a *calm spell*, which is a period without faults, together with a deadline. By
-// that deadline, every agent must show exactly the running processes as alive, with the right
-// session and address. From then until the spell ends, the number of members must stay right,
-// although brief suspicions are tolerated.
+// A scene announces a *calm spell*: a period without faults, with a deadline in it. By that
+// deadline, every agent must list exactly the running processes as alive, with the right session
+// and address. After that, we only check the number of members, and tolerate suspicions.
 //
-// We poll each agent's list and compare it with the processes that are really running. Comparing
-// rows costs more than counting them, so we only do it once the counts match.
+// Comparing rows costs more than counting them, so we only compare once the counts match.
 
 import type { MemberRow } from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
@@ -23,9 +21,7 @@ export interface CalmSpell {
 export class Convergence implements Checker {
   readonly rule = 'convergence';
   readonly #world: World;
-  /**
-   * The announced spells. `convergedMs` is when the lists first were right, and null until then.
-   */
+  /** The announced spells. `convergedMs` is the time of the first match, or null until then. */
   readonly #spells: { readonly spell: CalmSpell; convergedMs: number | null }[] = [];
 
   constructor(world: World) {
@@ -58,8 +54,8 @@ export class Convergence implements Checker {
   }
 
   /**
-   * Describes one way in which some agent's list is wrong, or returns null if all are right. Unless
-   * `shouldCompareRows` is set, we only compare the number of members.
+   * Describes an error in some agent's list, or returns null. Without `shouldCompareRows`, only the
+   * number of members is checked.
    */
   #findDifference(shouldCompareRows: boolean): string | null {
     const running = this.#world.hosts.filter(({ process }) => process !== null);
@@ -82,8 +78,8 @@ export class Convergence implements Checker {
   }
 
   /**
-   * Whether this row is a suspect that has died without a session. Only a session can be declared
-   * failed, so such a host may stay suspect until it's forgotten.
+   * Whether this row is a suspect that has died without a session. The voters only declare hosts
+   * with a session failed, so this one may stay suspect until it's forgotten.
    */
   #diedWithoutSession({ name, state, sessionNumber }: MemberRow): boolean {
     return (

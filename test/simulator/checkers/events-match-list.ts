@@ -1,17 +1,15 @@
-// Invariant: a program that only follows an agent's member events ends up with that agent's list.
-// We replay the events from the start of each process, and compare the result with the list
-// whenever the list is read. Each row must have the state that its last event announced, and the
-// time of that event (`since`, which the API calls `changedAt`).
+// Invariant: a program that follows an agent's member events ends up with that agent's list. We
+// replay each process's events and compare the result with its list. Each row must have the state
+// and the time (`since`) of its last event.
 //
 // There are two exemptions:
 //
-// - The agent's own row has events of its own (`quorate` and `fenced`), which don't cover its start
-//   and exit. So we only compare that row's time, and only from the agent's first fence on.
-// - A host that had already ended when the agent first heard of it is listed without an event.
+// - No event reports the agent's own start or exit. So for its own row we only compare the time,
+//   and only once it has fenced itself.
+// - A host that had already failed, stopped or left when the agent first heard of it has no event.
 //
-// The rows of gossip-only hosts are cached, and both the list and the events come from that cache.
-// The two would agree even if the cache had missed a change, so we also compare each of those rows
-// with a freshly built one.
+// For gossip-only hosts, the list and the events come from one cache, so they would agree even if
+// it were stale. We therefore also compare each cached row with a freshly built one.
 
 import type { MemberStateJson } from '../../../src/api-types.ts';
 import type { CoreEvent, Effect, Input, MemberRow } from '../../../src/quorum/index.ts';
@@ -33,7 +31,7 @@ function hasEnded(state: MemberStateJson | undefined): boolean {
   return state === 'failed' || state === 'stopped' || state === 'left';
 }
 
-/** The state that a member last entered according to the events, and when, on the agent's clock. */
+/** A member's state according to its last event, and that event's time on the agent's clock. */
 interface Change {
   readonly state: MemberStateJson;
   readonly atMs: number;
@@ -60,9 +58,8 @@ export class EventsMatchList implements Checker {
   }
 
   /**
-   * Records the time at which an agent fences itself. The event `fenced` would be too late for
-   * that, because it waits for a disk write, so we watch for the step that changes the agent's own
-   * row.
+   * Records when an agent fences itself, by watching its own row. The `fenced` event would give too
+   * late a time, because it waits for a disk write.
    */
   stepped(host: Host, _input: Input, effects: readonly Effect[]): null {
     if (!this.#quorateHosts.has(host) || effects.every(({ kind }) => kind === 'send')) return null;
@@ -88,7 +85,7 @@ export class EventsMatchList implements Checker {
   }
 
   memberListRead(host: Host, members: readonly MemberRow[]): string | null {
-    // An agent emits no more member events in the step in which it exits, so its list may be ahead.
+    // In its final step, an agent emits no more member events, so its list may be ahead of them.
     if (host.process?.node.state === 'left') return null;
     return this.#findStaleRow(host, members) ?? this.#findUnreportedRow(host, members);
   }
@@ -121,8 +118,8 @@ export class EventsMatchList implements Checker {
       if (isSelf || (reported === undefined && hasEnded(state))) continue;
       return `${name} is listed as ${state}, but the events say ${reported?.state ?? 'nothing'}`;
     }
-    // The row of an ended host disappears as soon as it expires, but `member-removed` may come a
-    // gossip round later. So such a row is allowed to be missing.
+    // A failed, stopped or departed host may be missing from the list. Its row disappears as soon
+    // as it expires, but `member-removed` may come a gossip round later.
     for (const [name, { state }] of replayed) {
       if (!hasEnded(state) && !members.some((member) => member.name === name)) {
         return `${name} is not listed, but the events say ${state}`;

@@ -1,6 +1,6 @@
-// Describes which change of the cluster state each command asks for, so that answers.ts can check
-// the agent's answers. We deliberately don't reuse the agent's own test of whether a request has
-// taken effect, because that test is what we are checking.
+// The *expected effect* of a command (a request to the agent) is the change of the cluster state
+// that it asks for. answers.ts uses it to check the agent's answers. The agent has similar code,
+// which we don't reuse because it is what we are testing.
 
 import type { ClusterState, Command, NodeId } from '../../../src/quorum/index.ts';
 
@@ -8,17 +8,15 @@ export interface ExpectedEffect {
   /** Whether this cluster state justifies the answer `done`. */
   readonly isConfirmedBy: (clusterState: ClusterState) => boolean;
   /**
-   * Whether this transition makes the requested change, and can only be due to a command. Changes
-   * that the voters also make on their own don't count.
+   * Whether the command explains the change from `before` to `after`. It is false for changes that
+   * the voters also make on their own.
    */
   readonly explains: (before: ClusterState, after: ClusterState) => boolean;
-  /**
-   * True if the request names the version that it replaces, so that it takes effect at most once.
-   */
+  /** True if the command names the version that it replaces, and so takes effect at most once. */
   readonly isCompareAndSet?: boolean;
   /**
-   * True if `done` must rest on a cluster state that is at least as new as the newest one that any
-   * node held when the command began (R9). Otherwise the agent's own copy is recent enough.
+   * True if a stale cluster state can't justify `done`. The state must be at least as new as any
+   * node's was when the command began (R9 in src/quorum/RULES.md).
    */
   readonly needsCurrentClusterState?: boolean;
 }
@@ -31,8 +29,8 @@ interface Agent {
 }
 
 /**
- * Returns the change that this command asks for. Returns null if it isn't a command that answers.ts
- * checks (I12), or if the command names an unknown member.
+ * Returns the change that this command asks for. Returns null for an unknown member, and for
+ * commands that I12 doesn't cover.
  */
 export function expectedEffectOf(
   command: Command,
@@ -104,10 +102,10 @@ function failoverDelayEffect(
   const isConfirmedBy = ({ failoverDelay }: ClusterState): boolean =>
     failoverDelay.ms === ms && (failoverDelay.untilS === 0) === (forMs === null);
   const explains = ({ failoverDelay: old }: ClusterState, after: ClusterState): boolean => {
-    // A temporary delay reverts by itself when it expires, which can look like this command.
+    // When a temporary delay expires, the old value returns, which can look like this command.
     const hasExpired = old.untilS !== 0 && old.revertToMs === ms && forMs === null;
-    // An agent that meets another cluster also sets a temporary delay (R13). We tell that delay
-    // from the command's by the time at which it expires.
+    // An agent that meets another cluster also sets a temporary delay (R13). The expiry time shows
+    // which of the two this is.
     const { version, untilS } = after.failoverDelay;
     const hasRequestedExpiry = forMs === null || Math.abs(untilS - (wallMs + forMs) / 1000) < 2;
     return version === after.version && isConfirmedBy(after) && hasRequestedExpiry && !hasExpired;
@@ -120,8 +118,8 @@ function forgetEffect(id: NodeId): ExpectedEffect {
     !isVoter(clusterState, id) && !clusterState.sessions.some((session) => session.id === id);
   const explains = (before: ClusterState, after: ClusterState): boolean => {
     const session = before.sessions.find((other) => other.id === id);
-    // If a host returns with a new id, its new session replaces the old one, which isn't due to
-    // `forget`. So no session with the same name may be left either.
+    // A session also disappears when its host returns with a new id. That isn't due to `forget`, so
+    // we require the name to be gone too.
     return (
       session !== undefined &&
       !after.sessions.some((other) => other.id === id || other.name === session.name)
@@ -131,8 +129,8 @@ function forgetEffect(id: NodeId): ExpectedEffect {
 }
 
 /**
- * Returns a test of whether a transition takes the vote from this member while its session is open.
- * That takes a command, since on their own the voters only replace a member without a session.
+ * Returns a test of whether this member loses its vote while its session is open. Only a command
+ * can cause that: on their own, the voters only replace members without a session.
  */
 function losesVote(id: NodeId): ExpectedEffect['explains'] {
   return (before, after) =>

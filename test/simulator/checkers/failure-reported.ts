@@ -2,10 +2,14 @@
 // within T_fail plus the time for one decision. T_fail is how long the voters wait before they end
 // a silent session.
 //
-// We note each kill, and wait for a `member-failed` event from every survivor. The bound only
-// applies to an otherwise healthy cluster: the network is intact, and the survivors are all
-// quorate, hold the same cluster state, include a majority of its voters, and list the victim. Any
-// other fault cancels the pending checks, but a further crash doesn't if the cluster is still
+// After each kill, we wait for a `member-failed` event from every survivor. The time limit only
+// applies if the cluster is otherwise healthy:
+//
+// - The network is intact.
+// - The survivors are quorate, hold the same cluster state, and list the victim.
+// - A majority of the voters survives.
+//
+// Any other fault cancels the pending checks, except a further crash that leaves the cluster
 // healthy.
 
 import {
@@ -18,13 +22,10 @@ import type { Host, ProcessEnd } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 
-/**
- * We allow this many base intervals for deciding a version and spreading it, but at least
- * DECISION_MS_MIN.
- */
+/** The time to decide and spread a version, in units of `baseIntervalMs`. */
 const DECISION_BASE_INTERVALS = 4;
 const DECISION_MS_MIN = 2000;
-/** We only check a crash after this long without faults, on top of the longest packet delay. */
+/** We only check a crash if there was no fault for this long, plus the longest packet delay. */
 const FAULT_FREE_MS = 3000;
 
 interface Crash {
@@ -80,8 +81,7 @@ export class FailureReported implements Checker {
   }
 
   onEvent(host: Host, event: CoreEvent): string | null {
-    // A host may be right to fence itself, for example if its clocks jump, but the cluster then no
-    // longer counts as healthy.
+    // A host may have reason to fence itself, such as a clock jump. The cluster isn't healthy then.
     if (event.type === 'fenced') this.#cancelChecks();
     // A change of the failover delay restarts the voters' wait (R13).
     if (event.type === 'cluster-state-changed' && event.reason.includes('failover delay')) {

@@ -1,14 +1,12 @@
 // Rule R11 (src/quorum/RULES.md): new hosts form at most one cluster, and no host abandons that
 // cluster once it has formed.
 //
-// The *founders* are the first voters of a new cluster, which has *formed* once they have decided
-// to open sessions. A founder that gives up before then may *disown* the cluster, which tells the
-// others that it can never form.
+// The *founders* are the first voters of a new cluster. The cluster has *formed* once they have
+// decided to open sessions. A founder that gives up before then may *disown* the cluster, which
+// tells the others that it can never form.
 //
-// The other checkers would seldom notice a mistake here. Two clusters only show up as two lock
-// holders if both run a service at the same moment, and a founder that wrongly gives up only does
-// harm if it goes on to found another cluster. So we look for the mistake itself, in what the hosts
-// write to disk.
+// Mistakes here seldom lead to harm that other checkers would see, such as two holders of one lock.
+// So we look for the mistakes themselves, in what the hosts write to disk.
 
 import { type ClusterId, type Effect, formationOf, type Input } from '../../../src/quorum/index.ts';
 import type { Host, ProcessEnd } from '../world/host.ts';
@@ -18,9 +16,7 @@ import type { Checker } from './checker.ts';
 export class FirstStart implements Checker {
   readonly rule = 'R11-first-start';
   readonly #world: World;
-  /**
-   * The clusters that several new hosts have begun to found together, whether or not they formed.
-   */
+  /** The clusters that began with several founders, whether or not they formed. */
   readonly #jointlyFounded = new Set<ClusterId>();
   /** Every cluster that has formed, however it began. */
   readonly #formed = new Set<ClusterId>();

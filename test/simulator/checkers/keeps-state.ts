@@ -1,12 +1,13 @@
 // Invariant I13 (src/quorum/RULES.md): an established cluster keeps its state.
 //
 // When two clusters with the same name and key meet, the hosts of the newer one erase their state
-// and join the older one, but only if their cluster is *young*: less than ten minutes old. After
-// that it is *established* (R11).
+// and join the older one. They may only do so while their cluster is *young*: less than ten minutes
+// old. After that it is *established* (R11).
 //
-// We measure each cluster's age ourselves, from when it first appears on a disk. No host may decide
-// to erase an established cluster, except to follow a later *generation* of it, which `recover` has
-// created and which has inherited its state.
+// The exception is `recover`, which creates a later *generation* of a cluster, with the same state.
+// A host may erase its cluster to join that generation.
+//
+// We measure each cluster's age ourselves, from when it first appears on a disk.
 
 import { isSameCluster } from '../../../src/base/pure/ids.ts';
 import {
@@ -21,8 +22,7 @@ import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 
 /**
- * The greatest age at which a host may take its cluster for young: ten minutes on the slowest
- * clock.
+ * The real age up to which a host may consider its cluster young: ten minutes on the slowest clock.
  */
 const YOUNG_MS_MAX = 600_000 / (1 - CLOCK_RATE_ERROR);
 
@@ -31,8 +31,8 @@ export class KeepsState implements Checker {
   readonly #world: World;
   readonly #createdAtMs = new Map<ClusterId, number>();
   /**
-   * When each host last began to stop its workloads, which we take as the time at which it decided
-   * to leave its cluster. The erasure itself comes later, because stopping takes a while.
+   * When each host last began to stop its workloads. We take that as its decision to leave the
+   * cluster, since it only erases its state once they have stopped.
    */
   readonly #leavingSinceMs = new Map<Host, number>();
 
@@ -73,8 +73,8 @@ export class KeepsState implements Checker {
 
     const createdAtMs = Math.min(...generations.map(([, atMs]) => atMs));
     const ageMs = (this.#leavingSinceMs.get(host) ?? this.#world.nowMs) - createdAtMs;
-    // A host that joined later learned the age from a message, so its count may be behind by as
-    // much as a packet can be delayed.
+    // A host that joined later learned the cluster's age from a packet, so it may underestimate the
+    // age by that packet's delay.
     return ageMs > YOUNG_MS_MAX + this.#world.delayMsMax
       ? `erases a cluster that is ${Math.round(ageMs / 1000)} s old`
       : null;
