@@ -1,12 +1,11 @@
-// Invariant I10 (src/quorum/RULES.md): no cluster state comes out of nowhere.
-// - A member's id belongs to one cluster forever. Only a recovery may move it, once, and only the
-//   id on a copied disk may be in two clusters.
-// - A host only *rejoins* (gives up its cluster in order to join another) if another cluster
-//   exists, or if its own never formed.
-// - A host only creates a cluster on its own if it was launched as a founder or is recovering.
+// Checks that an id belongs to one cluster (I10 in src/quorum/RULES.md), and two related rules.
+// - An id stays in its cluster, except that `recover` may move it once. Copied disks are exempt.
+// - A host only *rejoins* (gives up its cluster to join another) if another cluster exists, or if
+//   its own never formed.
+// - A host only creates a cluster on its own if it is a founder or is recovering. A cluster that
+//   the scene put on the disks is exempt.
 //
-// We watch the cluster id in everything that the nodes write to disk, and compare it with what the
-// scene has allowed each host to do.
+// We compare the cluster id in each disk write with what the scene allows that host to do.
 
 import type { Effect, Input, NodeId } from '../../../src/quorum/index.ts';
 import type { Host, ProcessEnd } from '../world/host.ts';
@@ -19,7 +18,7 @@ export class NoForeignClusterState implements Checker {
   readonly #clusterOf = new Map<NodeId, string>();
   /** The ids that a recovery has already moved to a new cluster. */
   readonly #recovered = new Set<NodeId>();
-  /** Every cluster seen so far, and whether it has ever had a session. */
+  /** Every cluster seen so far, and whether it has *formed*: has ever had a session. */
   readonly #hasHadSession = new Map<string, boolean>();
 
   constructor(world: World) {

@@ -1,7 +1,6 @@
 /**
- * Compares plain data by value. Comparing JSON would be wrong in both directions: it depends on the
- * order of the keys, and it hides the difference between NaN and null. We can't use node:util,
- * because the checkers also run in the browser.
+ * Compares plain data by value. Comparing JSON would depend on the order of the keys, and confuse
+ * NaN with null. We can't use node:util, because the checkers also run in the browser.
  */
 export function sameValue(a: unknown, b: unknown): boolean {
   if (!isObject(a) || !isObject(b)) return a === b;

@@ -1,7 +1,7 @@
-// A *schedule* lists the points at which a run deviates from the normal order of events. Each time
-// that the director (director.ts) handles an event is one *decision*, and a schedule refers to
-// decisions by number. It's short enough to type on a command line, and with the same story and
-// seed it always reproduces the same run.
+// A *schedule* lists the points at which a run deviates from the normal order of events. The
+// director (director.ts) makes one *decision* each time it handles an event, and a schedule refers
+// to these by number. A schedule is short enough to type on a command line. With the same story and
+// seed, it always reproduces the same run.
 
 /**
  * The ways to deviate at an event.

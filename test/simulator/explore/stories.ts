@@ -12,7 +12,7 @@ export const STORIES: readonly Story[] = [
 
 /**
  * Pairs of a story and a *mutant*, which is the protocol with one rule removed (../mutants.ts).
- * Exploring the story must find a violation in the mutant, which shows that the search can find
+ * Exploring the story with that mutant must find a violation. This shows that the search can find
  * real bugs.
  */
 export const STORY_MUTANTS: readonly { readonly story: string; readonly mutant: string }[] = [

@@ -1,6 +1,6 @@
-// Measurements of a `GossipCluster`, which the tests and the benchmark share. Most cause an event,
-// such as a crash, and run the cluster until the last agent has noticed. The time is infinite if
-// some agent doesn't notice within two minutes.
+// Measurements of a `GossipCluster`, which the tests and the benchmark share. Most make a change,
+// such as a crash, and run the cluster until the last agent has noticed. Their result is infinite
+// if that takes over two minutes.
 
 import { tagKey } from '../../../src/membership/index.ts';
 import type { GossipCluster } from './cluster.ts';
@@ -43,8 +43,8 @@ export function pauseUntilSuspectMs(cluster: GossipCluster): number {
 }
 
 /**
- * Stalls one host for four seconds, and crashes another a second after the first has woken up.
- * Returns the time until all the survivors suspect the crashed host.
+ * Stalls one host for four seconds. A second after it wakes up, crashes another. Returns the time
+ * until all the survivors suspect the crashed host.
  */
 export function crashAfterStallMs(cluster: GossipCluster): number {
   const [stalled, victim] = cluster.random.sample(cluster.running, 2);
@@ -135,8 +135,8 @@ export function partition(cluster: GossipCluster, count: number): PartitionFigur
 }
 
 /**
- * Returns a random running host. We first run the cluster for a random time, so that trials don't
- * all start at the same point of a gossip round.
+ * Runs the cluster for a random time, and then returns a random running host. The wait keeps trials
+ * from all starting at the same point of a gossip round.
  */
 function pickHost(cluster: GossipCluster): GossipHost {
   cluster.run(cluster.random.between(2000, 3000));
