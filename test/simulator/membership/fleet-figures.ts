@@ -11,21 +11,19 @@ const TIMEOUT_MS = 60_000;
 export const DATAGRAM_MS = 0.2;
 
 export interface Observation {
-  /** The time until the condition held for all hosts at once, or infinity if we gave up. */
+  /** How long it took until the condition held for all hosts, or infinity after a timeout. */
   readonly ms: number;
   /** The hosts that said at some point that they were cut off. */
   readonly cutOff: ReadonlySet<GossipHost>;
-  /** The hosts that at some point had suspects, and yet said that they were in the majority. */
+  /** The hosts that ever claimed to be in the majority while they had suspects. */
   readonly confident: ReadonlySet<GossipHost>;
   /** The most datagrams that reached one host within a second. */
   readonly peakReceived: number;
-  /** The datagrams that the average host sent in the busiest second. */
+  /** The datagrams sent per host in the busiest second. */
   readonly peakSent: number;
 }
 
-/**
- * Returns a cluster in which datagrams cost CPU time, and which has already run for five seconds.
- */
+/** Creates a cluster in which datagrams cost CPU time, and runs it for five seconds. */
 export function warmFleet(count: number, options: GossipClusterOptions = {}): GossipCluster {
   const cluster = new GossipCluster(count, options);
   cluster.network.datagramMs = DATAGRAM_MS;
@@ -49,7 +47,7 @@ export function observeUntil(
     peakReceived: 0,
     peakSent: 0,
   };
-  // Reading all lists is slow, so each poll begins with the host that was wrong at the last one.
+  // Checking every host is slow, so each poll starts with the host that failed the last poll.
   let next = 0;
   const holdsForAll = (): boolean => {
     for (let i = 0; i < running.length; i++) {
@@ -75,16 +73,15 @@ export function observeUntil(
   return { ms: Number.POSITIVE_INFINITY, ...observed };
 }
 
-/** Cuts off the first `count` hosts, and waits until all of them know that they are cut off. */
+/** Splits the first `count` hosts from the rest, and waits until they know they are cut off. */
 export function cutOff(cluster: GossipCluster, count: number): Observation {
   cluster.network.lossOf = (from, to) => (from < count === to < count ? 0 : 1);
   return observeUntil(cluster, ({ number, side }) => number >= count || side === 'minority');
 }
 
 /**
- * Like `cutOff`, but also waits until every host suspects exactly the other side. The fault may
- * affect only one direction: if the first `count` hosts are `deaf`, they can still send to the
- * others, and if they are `mute`, they can still receive.
+ * Like `cutOff`, but also waits until every host suspects exactly the other side. With `deaf`, the
+ * first `count` hosts can still send to the others. With `mute`, they can still receive.
  */
 export function split(
   cluster: GossipCluster,
@@ -109,7 +106,7 @@ export function heal(cluster: GossipCluster): Observation {
   return observeUntil(cluster, ({ suspects }) => suspects.size === 0);
 }
 
-/** Crashes the last `count` running hosts, and waits until the others suspect exactly the dead. */
+/** Crashes the last `count` running hosts, and waits until just the dead hosts are suspected. */
 export function massFailure(cluster: GossipCluster, count: number): Observation {
   for (const host of cluster.running.slice(-count)) cluster.crash(host);
   const dead = cluster.hosts.filter(({ isRunning }) => !isRunning);
@@ -117,8 +114,8 @@ export function massFailure(cluster: GossipCluster, count: number): Observation 
 }
 
 /**
- * Cuts the links between odd and even hosts, except for those of the first `count` hosts, which act
- * as bridges. Then watches the fleet for 20 seconds.
+ * Cuts the links between odd and even hosts, and watches the cluster for 20 seconds. The first
+ * `count` hosts keep all their links, and act as bridges.
  */
 export function bridgedHalves(cluster: GossipCluster, count: number): Observation {
   cluster.network.lossOf = (from, to) =>
@@ -156,7 +153,7 @@ export function moveThreeFarAway(cluster: GossipCluster): void {
   cluster.run(30_000);
 }
 
-/** Returns the suspicions in which both hosts are among the first `count`, or neither is. */
+/** Returns the suspicions between hosts on the same side. The first `count` hosts are one side. */
 export function suspicionsWithinSides({ suspicions }: GossipCluster, count: number): Suspicion[] {
   return suspicions.filter(({ by, of }) => by < count === of < count);
 }

@@ -1,20 +1,19 @@
 // The storage of a compact member list (compact-list.ts). Each member is a *row* of seven integers,
-// at the position of its number in the roster (roster.ts).
+// indexed by its number in the roster (roster.ts).
 //
 // When the protocol asks for a member, we unpack its row into a real `Member` and *lend* that
-// object out until the end of the step. Then `pack` writes it back into the row.
+// object out. `pack` writes it back after the current *step*, such as one packet or timer tick.
 //
-// A member whose state doesn't fit into a row is *kept* as an object instead, for example while it
-// is being probed. The failure detector compares such members by reference, so we keep the object
-// for another KEEP_MS, until the doubts and vouches about it have expired.
+// Some states don't fit into a row, for example that of a member being probed. Such a member is
+// *kept* as an object instead (see KEEP_MS).
 //
 // A compact list differs from a real one in three ways:
 //
 // - Times are whole milliseconds.
-// - Any other code that holds on to a member beyond a step sees a stale copy. That applies to news
-//   that waits to be sent, and to the latest peers of probe-timeouts.ts and self-check.ts.
-// - Details that only users and the quorum read are lost: most of a suspicion's evidence, and
-//   `directSince`.
+// - Code that holds on to a `Member` beyond a step sees a stale copy, unless the member is kept.
+//   This affects queued announcements, probe-timeouts.ts and self-check.ts.
+// - We lose `directSince` and most of a suspicion's evidence. Only users and the quorum layer read
+//   those.
 
 import { assert } from '../../../src/base/pure/assert.ts';
 import { asMonotonic, COUNTER_TICK_MS, LONG_AGO } from '../../../src/base/pure/monotonic.ts';
@@ -30,7 +29,7 @@ const [FLAGS, COUNTER, SENT_AT, BEGAN_AT, CALIBRATED_AT, DIRECT_AT, SUSPECT_SINC
 const ROW_LENGTH = 7;
 
 // The layout of the FLAGS column. Bits 0 to 8 are the flags below, and bits 9 to 15 count missed
-// probes. The remaining bits hold the edition of the member's values (roster.ts).
+// probes. The rest say which edition of the member's values we have (roster.ts).
 const IS_LISTED = 1;
 const IS_DIRECT = 2;
 const HAS_ROUND_TRIPS = 4;
@@ -46,8 +45,9 @@ const MISSES_MAX = 127;
 const EDITION_SHIFT = 16;
 
 /**
- * How long a member is still kept as an object after it would fit into a row again. With the
- * profile `lan`, this is longer than vouches.ts remembers anything.
+ * How long we keep a member as an object after it fits into a row again. The failure detector
+ * (vouches.ts) compares members by reference, so the object must outlive the detector's records of
+ * it. This is long enough for the profile `lan`.
  */
 const KEEP_MS = 5000;
 const NO_DOUBTERS: readonly string[] = [];
@@ -60,8 +60,8 @@ export class PackedMembers {
   /** The members that are kept as objects, and the earliest time at which we may pack each. */
   readonly #kept = new Map<number, { readonly member: Member; untilMs: number }>();
   /**
-   * The members that were removed from the list only recently, or are still queued for a probe.
-   * Sets of members may still refer to them.
+   * Removed members, to which a `MemberSet` may still refer. `pack` forgets them unless they are
+   * queued for a probe.
    */
   readonly #removed = new Map<number, Member>();
   #lentNumbers: number[] = [];
@@ -86,7 +86,7 @@ export class PackedMembers {
     );
   }
 
-  /** Whether the member is suspect. This is quicker than `get`, since it needn't unpack the row. */
+  /** Whether the member is suspect. This is quicker than `get`, which unpacks the row. */
   isSuspect(number: number): boolean {
     const flags = this.#rows[ROW_LENGTH * number + FLAGS]!;
     if (flags & IS_KEPT || this.roster.lent[number] !== undefined) {
@@ -151,7 +151,7 @@ export class PackedMembers {
     this.#lentNumbers = [];
   }
 
-  /** Writes the row of an initial member whose last heartbeat was sent at this time. */
+  /** Writes the row of a member of `roster.initial`, with a last heartbeat sent at `sentAtMs`. */
   writeInitial(number: number, sentAtMs: number): void {
     const rows = this.#rows;
     const row = ROW_LENGTH * number;
@@ -220,7 +220,7 @@ export class PackedMembers {
   }
 
   /**
-   * Claims the roster's shared `lent` array, after the previous list has taken its members back.
+   * Takes over the shared array `roster.lent`. Its previous user must first put its members back.
    */
   #becomeLender(): void {
     if (this.roster.lender === this) return;

@@ -1,8 +1,8 @@
 // The data that all compact lists of one cluster share (compact-list.ts). The roster gives each
 // process a *number*, and stores what is the same in every list, such as its name and address.
 //
-// Lists may have different versions of a process's values. The roster stores each version once, and
-// a list refers to it by its *edition*, which is its index in that process's `history`.
+// Lists may have different versions of a process's values, such as tags. The roster stores each
+// version once, in the process's `history`. An *edition* is an index into that array.
 
 import { assert } from '../../../src/base/pure/assert.ts';
 import { shortKeyOf } from '../../../src/base/pure/hash.ts';
@@ -21,7 +21,7 @@ interface Process extends Identity {
 const SLOT_COUNT = 2 ** 16;
 
 export class Roster {
-  /** How many processes a run may have in all. */
+  /** The most processes that a run may create, including the initial ones. */
   readonly capacity: number;
   /** The processes that exist from the start, each with its counter as of time 0. */
   readonly initial: readonly Member[];
@@ -30,15 +30,14 @@ export class Roster {
   readonly byAddress = new Map<Address, number[]>();
   readonly byBucket = new Map<number, number[]>();
   /**
-   * The `Member` objects that `lender` has unpacked, by number (packed-members.ts). The lists take
-   * turns with this one array, so that they don't each need their own.
+   * The unpacked `Member` objects of the list `lender`, by number (packed-members.ts). All lists
+   * share this array to save memory.
    */
   readonly lent: (Member | undefined)[];
   /** The list that is using `lent`, or null if none has yet. */
   lender: { putBack(): void } | null = null;
-  // A hash table with linear probing, which maps the short key of an incarnation (`shortKeyOf`) to
-  // its number plus one. Zero marks an empty slot. A `Map` would be slow, because the keys exceed
-  // 32 bits.
+  // A hash table with linear probing, from `shortKeyOf(incarnation)` to the process's number plus
+  // one. Zero marks an empty slot. A `Map` would be slow, because the keys exceed 32 bits.
   readonly #slots = new Uint16Array(SLOT_COUNT);
   /** The short key of each process, by number. */
   readonly #keys: Float64Array;

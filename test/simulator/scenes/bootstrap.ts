@@ -1,11 +1,10 @@
-// Scenes in which clusters are created, lost and recovered (R11 in src/quorum/RULES.md). In the
-// end, the hosts must not be left working in two clusters. The exception is `drill`, where a
-// cluster that was recovered from a copied disk may keep running.
+// Scenes in which clusters are created, lost and recovered (R11 in src/quorum/RULES.md). At the
+// end, only one cluster may be working, except in `drill`.
 //
-// `recover` is the command with which an operator lets a minority continue as a new cluster, after
-// the majority is lost for good. Several scenes misuse it on purpose, since the "lost" hosts come
-// back. A scene sets `world.brokenAssumption` to tell the checkers that two clusters may hold the
-// same lock for a while.
+// With `recover`, an operator lets a minority continue as a new cluster after the majority is lost
+// for good. Several scenes misuse it on purpose: the "lost" hosts come back. Two clusters may then
+// hold the same lock for a while, which the checkers allow if the scene sets
+// `world.brokenAssumption`.
 
 import type { Host } from '../world/host.ts';
 import { seedOf } from '../world/world.ts';
@@ -32,8 +31,8 @@ export const bootstrap: Scene = {
     if (random.chance(0.5)) replaceDisks(sim, random.between(1000, 20_000), [random.below(3)]);
     expectOneCluster(sim, 90_000);
 
-    // Pick the hosts that lose their disks at 140 s. Before that, they may leave or be cut off.
-    // They are fewer than half of the voters, so that the others can carry on.
+    // Pick the hosts that lose their disks at 140 s. They may leave or be cut off first. We pick
+    // fewer than half of the voters, so that the cluster keeps its majority.
     const lost = range(0, 1 + random.below(Math.ceil(Math.min(7, sim.nodes) / 2) - 1));
     const outage = (['crash', 'leave', 'cut'] as const)[random.below(3)]!;
     if (outage === 'leave') {
@@ -275,12 +274,11 @@ export const failoverDelayClusters: Scene = {
         side: [host],
         otherSide: range(0, 4).filter((other) => other !== host),
       });
-    // The run's seed picks one of three groups to isolate. Hosts 1 and 2 are the old cluster's
-    // remaining voters.
+    // The run's seed picks whom to isolate. Hosts 1 and 2 are the old cluster's remaining voters.
     //
     // - The member alone.
-    // - The member and one voter. The voter that stays connected is not a majority.
-    // - Both voters. The member then hears the recovered host, but no voter of its own cluster.
+    // - The member and one voter. The other voter is no majority by itself.
+    // - Both voters. The member then hears only the recovered host.
     const isolatedHosts = [[member], [member, 2], [1, 2]][sim.seed % 3]!;
     for (const host of isolatedHosts) isolate(host);
     sim.expect(

@@ -6,8 +6,8 @@ import type { Scene } from './scene.ts';
 /** The time by which all hosts must have joined, and at which the faults may begin. */
 const JOINED_BY_MS = 12_000;
 /**
- * The length of the final period without faults. It is long enough for the member lists to
- * converge, and to check that they stay that way.
+ * The length of the final period without faults. The member lists must converge in this time, and
+ * then stay in agreement.
  */
 const CALM_MS = 30_000;
 

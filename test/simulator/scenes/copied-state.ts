@@ -1,5 +1,5 @@
-// Scenes in which a state directory is copied or restored, so that two processes may share one id
-// (R6). The danger is that one vote gets cast twice.
+// Scenes in which a state directory is copied or restored, so that two processes may share one id.
+// The danger is that one vote gets cast twice (R6 in src/quorum/RULES.md).
 //
 // The *original* is the host whose directory is copied. The *copy* is the agent that starts from
 // that directory on a spare machine. Host 0 is n1, host 1 is n2, and so on.
@@ -60,7 +60,7 @@ function startClusterWithSpare(sim: Simulation, name: string): Host {
 }
 
 /**
- * Requires that either the original or the copy has exited by 60 s, and that the cluster then
+ * Requires that exactly one of the original and the copy has exited by 60 s, and that the cluster
  * recovers.
  */
 function expectOneToExit(sim: Simulation): void {
@@ -74,8 +74,7 @@ function expectOneToExit(sim: Simulation): void {
 }
 
 /**
- * Starts an agent on `copy` with the original's disk and settings. The workloads that run on the
- * original are not copied.
+ * Starts an agent on `copy` with the original's disk and launch options, but without its workloads.
  */
 function startCopy(original: Host, copy: Host, disk = original.disk.durable): void {
   copy.disk.restore(disk!);
@@ -120,7 +119,7 @@ export const copyVotes: Scene = {
     const original = sim.host(2);
     sim.injectFault(10_000, 13_000, { kind: 'partition', side: [0, COPY_HOST], otherSide: [1, 2] });
     sim.at(10_001, () => startCopy(original, copy));
-    // Ask each side for a different key, so that they have conflicting changes to decide.
+    // Ask each side to switch to a different encryption key, so that their proposals conflict.
     for (const index of [0, 1]) sim.command(10_500, index, { kind: 'use-key', keyId: index + 1 });
     sim.expectRecovery(20_000, RECOVERY_TIMEOUT_MS);
   },
@@ -154,8 +153,8 @@ export const pausedOriginal: Scene = {
     const copy = startClusterWithSpare(sim, 'copy');
     const original = sim.host(2);
     const resumeMs = 27_000;
-    // After a pause, R6 keeps the original from voting with a single other voter, but only for
-    // T_fail (4.5 s). So the partition has to end sooner than that.
+    // Once it resumes, the original reaches only n2, and may not vote until n2 has heard it for
+    // T_fail (4.5 s, R6). We heal the partition before then.
     const healMs = resumeMs + 3000;
     sim.injectFault(10_000, resumeMs, { kind: 'pause', host: original.index });
     sim.injectFault(10_000, healMs, { kind: 'partition', side: [0, COPY_HOST], otherSide: [1, 2] });
@@ -204,9 +203,8 @@ export const originalReturns: Scene = {
     sim.at(10_000, () => {
       const reconnect = sim.beginFault({ kind: 'partition', side: [2], otherSide: [1] });
       startCopy(original, copy);
-      // Reconnect the original to n2 only when the copy has exited. No host then hears the original
-      // and the copy at the same time, so only the cluster state can tell the original about its
-      // copy.
+      // Reconnect the original to n2 only after the copy has exited, so that no host hears both at
+      // once. The original can then learn of its copy only from the cluster state.
       sim.when(stopMs, () => copy.process === null, reconnect);
     });
     // From here on, n1's lease depends on the copy.
@@ -236,8 +234,8 @@ export const onlyVoterRestored: Scene = {
         voter.disk.restore(snapshot);
       });
     });
-    // Block TCP, or the voter would fetch the newer cluster state before it has anything to
-    // propose.
+    // Block TCP for a while, so that the voter has something to propose before it can fetch the
+    // newer state. It must hold back.
     sim.injectFault(20_000, 23_000, { kind: 'tcp-blocked', side: [0], otherSide: [1] });
     sim.at(21_000, () => voter.start());
     sim.expectRecovery(23_000, RECOVERY_TIMEOUT_MS);
@@ -262,7 +260,7 @@ export const failoverDelayCopy: Scene = {
     const spare = startClusterWithSpare(sim, 'copy');
     sim.injectFault(8000, 8000, { kind: 'failover-delay', host: n1, ms: 30_000, forMs: null });
     sim.at(12_000, () => startCopy(sim.host(n1), spare));
-    // The run's seed picks one of these variants. In each, n1 is the original.
+    // The run's seed picks a variant. In each, n1 is the original.
     const variants = [
       // The copy has been running without a network for longer than the failover delay.
       () => {

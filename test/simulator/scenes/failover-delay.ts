@@ -1,9 +1,6 @@
-// Tests the *failover delay* (R13), the time that an operator adds to every lease to ride out
-// network outages. The voters then wait that much longer before they declare a host failed. To
-// *withdraw* the delay is to set it back to zero.
-//
-// `withRandomFailoverDelay` changes the delay at random during another scene.
-// `failoverDelayWorstCase` plays the worst cases for setting and withdrawing the delay.
+// Tests the *failover delay* (R13 in src/quorum/RULES.md), which an operator adds to every lease to
+// ride out network outages. The voters then wait that much longer before they declare a host
+// failed. To *withdraw* the delay is to set it back to zero.
 
 import type { LinkFault } from '../world/network.ts';
 import type { Scene } from './scene.ts';
@@ -11,12 +8,13 @@ import { range, type Simulation } from './simulation.ts';
 
 /** The delays to draw from. Zero is listed twice, so that it is drawn more often. */
 const FAILOVER_DELAYS_MS = [0, 0, 1500, 6000, 20_000];
-/** The longest gap between two changes of the delay, except in long scenes, which scale it up. */
+/** The longest gap between two changes of the delay. Long scenes scale it up. */
 const CHANGE_GAP_MS = 8000;
 
 /**
  * Returns a variant of the scene in which operators keep changing the failover delay at random.
- * Every invariant still applies, but of the scene's own expectations, only the final recovery does.
+ * Every invariant still applies. The scene's own expectations are ignored, except for its final
+ * recovery or convergence.
  */
 export function withRandomFailoverDelay(scene: Scene): Scene {
   return {
@@ -24,8 +22,8 @@ export function withRandomFailoverDelay(scene: Scene): Scene {
     name: `${scene.name}+failover-delay`,
     play(sim) {
       const { world, untilMs } = sim;
-      // The label `patience` seeds this random stream. Changing the label would change every run,
-      // including those that are known to catch a mutant (../mutants.ts).
+      // Don't change the label `patience`. It seeds the random numbers, and ../mutants.ts relies on
+      // particular runs.
       const random = world.randomFor('patience');
       // Draw the longest delay of this run, skipping the two zeros.
       const longestMs = FAILOVER_DELAYS_MS[2 + random.below(3)]!;
@@ -89,21 +87,21 @@ export const failoverDelayWorstCase: Scene = {
         cutOff();
         setFailoverDelay(sim, 20_000, 0);
       },
-      // The slow host hears of the withdrawal, and stops its commands. Its heartbeats are lost from
-      // 12 s on, but its gossip gets through. So by the time that the voters learn that it knows of
-      // the withdrawal, they have had no heartbeat from it for a long time.
+      // The slow host hears of the withdrawal, and stops its commands. From 12 s on, only its
+      // gossip gets through. So when the voters learn that it knows, its last heartbeat is already
+      // old.
       () => {
         const onlyGossip: LinkFault = { from: [SLOW_HOST], to: VOTERS, loss: 1, spares: 'gossip' };
         sim.at(FAULT_AT_MS, () => world.links.addFault(onlyGossip));
         setFailoverDelay(sim, 20_000, 0);
-        // Keep the leader busy with lock requests. An idle leader only looks for changes once a
-        // second, and by then the slow host's commands would have ended.
+        // Keep the leader busy with lock requests. An idle leader checks only once a second, so the
+        // slow host's commands would end before it could declare the host failed too early.
         for (let atMs = 20_100; atMs < 21_000; atMs += 100) {
           sim.at(atMs, () => sim.host(0).requestLock({ lock: `busy-${atMs}` }));
         }
       },
-      // The slow host confirms that it knows of the withdrawal, and then its agent hangs. Its
-      // commands now stop only when their own deadlines pass.
+      // The slow host learns of the withdrawal, and its agent hangs soon after. Any commands that
+      // still run then stop only at their own deadlines.
       () => {
         setFailoverDelay(sim, 20_000, 0);
         sim.when(20_000, knowsOfWithdrawal, () =>

@@ -1,7 +1,6 @@
-// Scenes with faults during a *first start*, when hosts with empty disks create their cluster
-// (R11). A *founder* is one of the new cluster's first voters, and the *seeds* are the hosts that
-// everybody is told to join. The scenes keep to assumption 3 of RULES.md ("one key, one cluster"),
-// so a second cluster must never form.
+// Scenes with faults during a *first start*, when hosts with empty disks create their cluster (R11
+// in src/quorum/RULES.md). A second cluster must never form. A *founder* is one of the new
+// cluster's first voters, and the *seeds* are the hosts that everybody is told to join.
 //
 // A cluster forms within a few milliseconds, so a fault at a random time would almost never hit the
 // moments that matter. Most faults here are therefore triggered by a founder's disk write: when it
@@ -16,8 +15,8 @@ import { nameOf, range, type Simulation } from './simulation.ts';
 
 const HEALED_AT_MS = 45_000;
 /**
- * No fault is triggered after this time. That leaves a fault enough time before HEALED_AT_MS to
- * make a founder give up waiting for the others.
+ * No fault is triggered after this time, so that even the last one can go on until a founder gives
+ * up waiting for the others.
  */
 const LAST_FAULT_AT_MS = 30_000;
 /** The most faults that the founders' disk writes may trigger in one run. */
@@ -34,10 +33,9 @@ export const firstStart: Scene = {
   nodesMin: 3,
   untilMs: HEALED_AT_MS + 40_000,
   play(sim) {
-    // Divide the hosts between two sites, which a partition may separate. `site` lists the hosts of
-    // one site. Hosts only meet through a seed, so two clusters are most likely to form if each
-    // site has some of the seeds. The seeds are the first hosts, so `site` usually gets every
-    // second host.
+    // Pick the hosts of one site, which a partition may separate from the rest. Hosts only meet
+    // through a seed, so two clusters are most likely to form if both sides have seeds. The seeds
+    // are the first hosts, so we usually pick every second host.
     const allHosts = range(0, sim.nodes);
     const site = sim.random.chance(0.7)
       ? allHosts.filter((index) => index % 2 === 1)
@@ -96,7 +94,7 @@ export const wipedSeeds: Scene = {
 };
 
 /**
- * Adds and starts the hosts, with their seeds in one of the forms that operators use. The hosts in
+ * Adds the hosts with a random configuration of seeds, and schedules their starts. The hosts in
  * `site` may start before the others.
  *
  * Returns the *expendable* hosts: if any one of them dies for good, the others can still form a
@@ -107,8 +105,8 @@ function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[
   const pick = <Item>(...items: Item[]): Item => items[random.below(items.length)]!;
   world.maxVoters = pick(3, 3, 5, 7);
   const seeds = range(0, Math.min(nodes, pick(1, 2, 3, 3, 3, 5, 5, nodes)));
-  // The forms are: a DNS name for each seed, one name for all seeds, names that only resolve once
-  // their host has started, and names for addresses that the seeds don't advertise.
+  // How the seeds appear in DNS: one name each, one name for all, names that resolve only once
+  // their host has started, or names for addresses that the seeds don't advertise.
   const seedForm = pick('names', 'one name', 'names of running hosts', 'second addresses');
   const nonVoter = nodes > 3 && seeds.length > 1 && random.chance(0.2) ? seeds.at(-1) : undefined;
   const names = seeds.map((index) => `seed-${index + 1}.sim:7946`);
@@ -148,7 +146,7 @@ function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[
   return voters.filter((index) => votingSeeds.length >= 3 || !seeds.includes(index));
 }
 
-/** Calls `callback` whenever the host has written a further step toward a new cluster to disk. */
+/** Calls `callback` after each disk write that changes the result of `progressOf` for a voter. */
 function onProgress(host: Host, callback: () => void): void {
   let lastProgress = '';
   host.disk.onWrite = (phase) => {
@@ -182,7 +180,7 @@ class FirstStartFaults {
   readonly #expendable: readonly number[];
   readonly #allHosts: readonly number[];
   #triggeredCount = 0;
-  /** Heals the partition that `split` made last. */
+  /** Heals the latest partition made by `split`. */
   #healSplit = (): void => {};
 
   constructor(sim: Simulation, expendable: readonly number[]) {
@@ -193,14 +191,14 @@ class FirstStartFaults {
   }
 
   /**
-   * Decides at random whether the step that this founder has just taken triggers a fault. If so, a
-   * random fault begins within 2 ms, so that at most a few more packets get through before it.
+   * Randomly injects a fault, or none, after a founder's disk write. The fault begins within 2 ms,
+   * so that few packets get through before it.
    */
   maybeTriggerFault(host: Host): void {
     const { random, world } = this.#sim;
     if (world.nowMs > LAST_FAULT_AT_MS || this.#triggeredCount >= FAULTS_MAX) return;
-    // Faults are more likely once a value has been accepted, because the cluster may then form
-    // without some founder knowing it.
+    // Once a value has been accepted, the cluster may form without some founder knowing it. We
+    // inject more faults at that stage.
     const isDeciding = host.disk.durable!.acceptor?.accepted != null;
     if (!random.chance(isDeciding ? 0.4 : 0.15)) return;
     this.#triggeredCount += 1;
@@ -234,9 +232,9 @@ class FirstStartFaults {
   }
 
   /**
-   * Isolates the host for long enough that it finds its fellow founders missing. Usually it then
-   * gets only partial contact back: it reaches some hosts, by TCP only, and has a slow disk. That
-   * makes it catch up through a snapshot of the cluster state.
+   * Isolates the host for long enough to time out on the other founders. Usually it then reconnects
+   * only to some hosts, by TCP only, and with a slow disk. That makes it catch up through a
+   * snapshot of the cluster state.
    */
   #isolate(host: number): void {
     const sim = this.#sim;

@@ -1,7 +1,6 @@
-// Scenes whose outcome depends on gossip alone. They check what members without a vote know about
-// each other, and how their *values*, such as tags, spread. Nothing else could carry that
-// information: such members send their heartbeats only to the voters, and the cluster state
-// contains no values.
+// Scenes whose outcome depends on gossip alone. They check what non-voters know about each other,
+// and how their *values*, such as tags, spread. Only gossip carries this information: non-voters
+// send their lease heartbeats only to the voters, and the cluster state contains no values.
 
 import { seedOf } from '../world/world.ts';
 import type { Scene } from './scene.ts';
@@ -12,11 +11,10 @@ const HOST_COUNT = 7;
 const NON_VOTERS = range(VOTER_COUNT, HOST_COUNT);
 
 /**
- * Has the last host set a value while it is briefly cut off. Requires that every non-voter gets the
- * value anyway, and that none of them is suspected.
+ * Makes the last host set a value while it is briefly cut off. The change's only announcement is
+ * lost, so a later round of gossip has to spread it.
  *
- * The change is announced only once, and that announcement is lost, so only a later round of gossip
- * can reveal it.
+ * Requires that every non-voter gets the value, and that none is suspected after 30 s.
  */
 function setValueWhileCutOff(sim: Simulation): void {
   const owner = HOST_COUNT - 1;
@@ -67,8 +65,8 @@ export const gossipWithoutMajority: Scene = {
 };
 
 /**
- * The number of hosts in the large scenes. They are too many to fit into one gossip digest, and too
- * many to probe one by one.
+ * The number of hosts in the large scenes: too many to fit into one gossip digest, or to probe one
+ * by one.
  */
 const FLEET_SIZE = 80;
 

@@ -1,17 +1,16 @@
 // Enumerates every way in which a few voters can be connected: each bit of the run's seed says
 // whether one voter hears another.
 //
-// This checks invariant L1 of src/quorum/RULES.md. If the members of some majority can reach each
-// other, directly or through one relay, they become quorate no matter what the other links do.
+// If the members of a majority can reach each other, directly or through one relay, they must end
+// up quorate, whatever the other links do (L1 in src/quorum/RULES.md).
 
 import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
 
 const LINKS_FAIL_AT_MS = 2000;
 /**
- * How long the majority has to become quorate after the links fail. That is time for a lease to
- * end, a fence, the wait before a voter without a session may vote (R6), and a few relayed
- * heartbeats.
+ * How long the majority has to become quorate after the links fail. In this time, a voter can lose
+ * its lease, fence itself, wait until it may vote again (R6), and send a few relayed heartbeats.
  */
 const SETTLE_WITHIN_MS = 11_000;
 /** How long the majority then has to stay quorate. */
@@ -46,8 +45,8 @@ export const graphs: Scene = {
 };
 
 /**
- * Returns a function that says whether packets from one host reach another. `graph` holds a run of
- * consecutive bits for each sender, with one bit for each of the other hosts.
+ * Returns a function that says whether one host's packets reach another. With three hosts, bits 0
+ * to 5 of `graph` are the links 0→1, 0→2, 1→0, 1→2, 2→0 and 2→1.
  */
 function linksOf(graph: number, nodes: number): (from: number, to: number) => boolean {
   return (from, to) => ((graph >>> (from * (nodes - 1) + (to > from ? to - 1 : to))) & 1) === 1;

@@ -1,10 +1,9 @@
-// Scenes about Paxos decisions (R5). Most of them interrupt a decision at the worst possible
-// moment, which random faults would hit once in hundreds of seeds, if ever.
+// Scenes about Paxos decisions (R5 in src/quorum/RULES.md). Most interrupt a decision at the worst
+// possible moment, which random faults would hit once in hundreds of runs, if ever. To find that
+// moment, they poll the voters' disks with `sim.when`.
 //
-// To find that moment, a scene typically polls the voters' disks with `sim.when` until they have
-// promised or accepted. If it just needs something to decide, it requests a lock or a change of the
-// cluster's key (`use-key`). Often the decision is to end the *session* of a host that has gone
-// silent, which declares that host failed (R2).
+// A scene that needs something to decide requests a lock or a new encryption key (`use-key`). Or it
+// silences a host, so that the voters end its *session*, which declares it failed (R2).
 //
 // A *muted* host can receive but not send, and a *deaf* host can send but not receive. Host 0 is
 // n1, host 1 is n2, and so on.
@@ -19,8 +18,8 @@ const RECOVERY_TIMEOUT_MS = 15_000;
 /** How long a link is cut to interrupt a decision. It is shorter than a lease. */
 const BRIEF_OUTAGE_MS = 1500;
 /**
- * How soon after a request the last of three voters has made its own proposal. Voters propose in
- * turn, about 100 ms apart (consensus/proposer-schedule.ts).
+ * Within this time after a request, even the last of three voters has proposed. Voters take turns
+ * about 100 ms apart (consensus/proposer-schedule.ts).
  */
 const RIVAL_PROPOSES_WITHIN_MS = 250;
 /** How long a slowed disk write takes: longer than a round trip plus a write on a healthy disk. */
@@ -34,13 +33,13 @@ export const offeredTwice: Scene = {
   nodes: 5,
   untilMs: 50_000,
   play(sim) {
-    // How long we mute the proposer once its first ballot has its promises. That ballot times out
-    // after three base intervals. The proposer has to be heard again for its second ballot, but not
-    // so early that another voter learns of its request and proposes the change itself.
+    // How long we mute the proposer after its first ballot wins phase 1. That ballot times out
+    // after three base intervals, and the second one must get through. Any sooner, and another
+    // voter could learn of the request and propose the change itself.
     const mutedForMs = 3.1 * sim.world.timings.baseIntervalMs;
     sim.startExistingCluster(5);
     sim.at(BEGIN_AT_MS, () => {
-      // The leader would skip phase 1, so we pick the voter whose turn comes right after it.
+      // The leader would skip phase 1, so we pick the next voter in line, which has the lowest id.
       const [proposer] = sim
         .hostsExcept(sim.leader)
         .map((index) => sim.host(index))
@@ -54,9 +53,9 @@ export const offeredTwice: Scene = {
       const isPromised = (): boolean =>
         others.filter((index) => sim.promisedBy(index)?.id === proposer.identity.id).length >= 2;
 
-      // Slow the proposer's disk, so that in the second ballot its own promise arrives last. That
-      // promise reports the first change as accepted, and would force the proposer to propose that
-      // change again.
+      // Slow the proposer's disk, so that in the second ballot its own promise arrives too late to
+      // count. That promise reports the first change as accepted, which would force the proposer to
+      // repeat it.
       proposer.disk.interceptWrite = (makeDurable, report) => {
         sim.at(sim.world.nowMs + SLOW_WRITE_MS, () => {
           makeDurable();
@@ -64,9 +63,8 @@ export const offeredTwice: Scene = {
         });
         return true;
       };
-      // A request is sent to the voters once per base interval (500 ms), and a prepare message four
-      // times as often. So after 700 ms of silence, the other voters get the proposer's prepare
-      // before they get its request.
+      // The proposer resends its request every 500 ms, and its prepare message every 125 ms. So
+      // after 700 ms of silence, the other voters get the prepare first.
       mute(700);
       sim.at(BEGIN_AT_MS + 1, () => useKey(1));
       sim.when(BEGIN_AT_MS + 1, isPromised, () => {
@@ -162,7 +160,7 @@ export const changingEars: Scene = {
     sim.startExistingCluster(3);
     sim.at(BEGIN_AT_MS, () => {
       const healFirst = muteToward(0);
-      // When n1 hasn't heard n3 for over T_fail, n2 stops hearing n3 too.
+      // Once n3 has been silent to n1 for over T_fail (4.5 s), mute it toward n2 too.
       const fromMs = BEGIN_AT_MS + 4700 + sim.random.between(0, 1000);
       sim.at(fromMs, () => {
         const healSecond = muteToward(1);
@@ -198,7 +196,7 @@ export const endingAndDeaf: Scene = {
     });
 
     // Cuts the member off while the voters are opening its session. The member never learns of that
-    // session, so it can't report it as over, and the voters have to end it for silence.
+    // session, so it can't report it as over. The voters have to time it out.
     const cutOffMember = (): void => {
       sim.beginFault({ kind: 'one-way', from: voters, to: [member] });
       const unmute = sim.beginFault({ kind: 'one-way', from: [member], to: voters });
@@ -286,7 +284,7 @@ export const proposerCutOff: Scene = {
       const { process, clock } = sim.host(index);
       return process?.node.member(sim.host(mutedHost).name, clock.nowMs())?.state === 'failed';
     };
-    // The first member to see the session end must be the one that proposed it.
+    // The proposer is the first member to see the session end.
     let proposer = -1;
     const isolateProposerOnceDecided = (): void => {
       proposer = others.find(showsFailure) ?? -1;

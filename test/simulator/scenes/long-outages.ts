@@ -15,7 +15,6 @@ export const longPartition: Scene = {
   untilMs: PARTITION_AT_MS + 25 * HOUR_MS + 120_000,
   profile: 'wan',
   play(sim) {
-    // `side` is the majority.
     const majoritySize = (sim.nodes >> 1) + 1;
     const side = range(0, majoritySize);
     const otherSide = range(majoritySize, sim.nodes);
@@ -41,7 +40,7 @@ export const calmLoss: Scene = {
   story:
     '3 to 15 hosts, depending on the seed, lose 20% of their packets for a day; nobody is ' +
     'fenced (L4) or declared failed, and no voter is replaced',
-  // Seed 1 has NODES_MIN hosts. Each further seed has one more, and wraps around after NODES_MAX.
+  // Seed 1 gives NODES_MIN hosts, seed 2 one more, and so on, wrapping around after NODES_MAX.
   nodes: (seed) => NODES_MIN + ((seed + NODES_MAX - NODES_MIN) % (NODES_MAX - NODES_MIN + 1)),
   nodesMin: NODES_MIN,
   untilMs: 24 * HOUR_MS,

@@ -1,6 +1,6 @@
-// Scenes in which a running cluster switches to a longer timing profile (R1), from `lan` to `wan`.
-// That lengthens every lease and every voter's wait, but the hosts learn of it at different times.
-// One scene makes the change amid random faults, and the other plays the worst cases.
+// Scenes in which a running cluster switches to a longer timing profile, such as from `lan` to
+// `wan` (R1 in src/quorum/RULES.md). Leases get longer, and so does the wait before a host is
+// declared failed. The danger is that hosts learn of the change at different times.
 
 import { PROFILE_NAMES, PROFILES } from '../../../src/base/pure/timings.ts';
 import { isMajorityLost } from '../world/disk.ts';
@@ -11,8 +11,8 @@ const SWITCH_TO_WAN = { kind: 'profile', profile: 'wan' } as const;
 const CHANGE_AT_MS = 11_000;
 const HEALED_AT_MS = 36_000;
 /**
- * The time allowed for recovery. It is three times that of `random-faults`, as a `wan` lease is
- * three times as long.
+ * A `wan` lease is three times as long as a `lan` lease, so we allow three times as long for
+ * recovery as `random-faults` does.
  */
 const RECOVERY_TIMEOUT_MS = 42_000;
 
@@ -35,9 +35,8 @@ export const longerProfile: Scene = {
     }
 
     const operator = random.below(nodes);
-    // Sometimes add a voter along with the new profile, so that both may land in one version. We
-    // first remove that voter, just early enough: with `lan`, two changes of the voters have to be
-    // T_reconfig apart (R7).
+    // Sometimes add a voter along with the new profile, so that one decision may contain both. We
+    // remove that voter first, and leave the required gap between two changes of the voters (R7).
     if (random.chance(0.5)) {
       const voter = nameOf(random.below(3));
       sim.command(CHANGE_AT_MS - PROFILES.lan.reconfigDelayMs - 500, operator, {
@@ -52,8 +51,8 @@ export const longerProfile: Scene = {
       sim.command(atMs, random.below(nodes), { kind: 'profile', profile });
     }
 
-    // Hit one or two hosts just as the change is decided. A decision takes milliseconds, so random
-    // faults alone would hardly ever interrupt it.
+    // Inject faults on one or two hosts just as the change is decided. A decision takes
+    // milliseconds, so random faults would hardly ever interrupt it.
     for (const host of random.sample(range(0, nodes), 1 + random.below(2))) {
       const startMs = CHANGE_AT_MS + random.between(-5, 40);
       const endMs = startMs + random.between(500, 20_000);
@@ -94,8 +93,8 @@ export const longerProfileWorstCase: Scene = {
     sim.startExistingCluster(3, (index) => ({ hasVoterRole: index !== SLOW_HOST }));
     sim.command(CHANGE_AT_MS, 0, SWITCH_TO_WAN);
     const variants = [
-      // The slow host is no longer heard, but it learns of the change. That lengthens a lease that
-      // the voters granted under the old profile.
+      // The slow host can't send, but still learns of the change. That lengthens its current lease,
+      // which the voters granted under the old profile.
       () =>
         sim.injectFault(CHANGE_AT_MS, sim.untilMs, {
           kind: 'one-way',
