@@ -1,10 +1,10 @@
-// Two clusters share a key, and know nothing of each other until one of them reuses the address of
-// a dead host of the other (R11). The same accident merged two clusters in
+// Two clusters share a key, but know nothing of each other. Then a host of one cluster, the *heir*,
+// gets the address of a dead host of the other. This accident merged two clusters in
 // prometheus/alertmanager#2250.
 //
-// The *heir* is the host that gets the dead host's address. When the clusters meet, the newer one
-// stops its work. If it is *young* (under ten minutes old), its hosts then join the older one. If
-// it is *established*, it *stands down*: it keeps its state, but runs nothing.
+// When the clusters meet, the newer one stops its work (R11 in quorum/RULES.md). If it is *young*
+// (under ten minutes old), its hosts then join the older one. If it is *established*, it *stands
+// down*: it keeps its state, but runs nothing.
 
 import { ESTABLISHED_MS, PROFILES } from '../../../src/quorum/index.ts';
 import type { FaultAction } from '../world/faults.ts';
@@ -14,25 +14,25 @@ import type { Scene } from './scene.ts';
 import { nameOf, range, type Simulation } from './simulation.ts';
 
 /**
- * The variants of the scene, of which the run's seed picks one. In `both-young` and `one-young`,
- * both clusters or only the second are young. In the others, both are established:
+ * The run's seed picks one of these variants. Clusters are established unless noted.
  *
- * - `established`: all hosts also lose power after the clusters have met.
+ * - `both-young`: both clusters are young.
+ * - `one-young`: the second cluster is young.
+ * - `established`: all hosts lose power after the clusters have met.
  * - `namesakes`: both clusters use the same host names.
  * - `other-name`: the clusters have different names, so they must ignore each other.
  */
 const VARIANTS = ['both-young', 'one-young', 'established', 'namesakes', 'other-name'] as const;
 type Variant = (typeof VARIANTS)[number];
 
-/** The number of voters in each cluster. They are its first hosts. */
+/** The first this many hosts of each cluster are its voters. */
 const VOTER_COUNT = 3;
 const ADDRESS_REUSED_AT_MS = 5000;
 const MEET_AT_MS = 12_000;
 /**
- * The time at which the clusters meet if they switch to the `wan` profile. The checker of I11
- * (../checkers/one-cluster.ts) gives them a deadline that counts from when the network heals. But
- * agents only start calling a dead member's address once it has been silent for most of T_fail.
- * That takes longer with `wan`, so we keep the clusters apart for longer.
+ * When the clusters meet if they switch to the `wan` profile. Agents only try a dead member's
+ * address after most of T_fail, which is longer with `wan`. If the partition ended sooner, the
+ * deadline of ../checkers/one-cluster.ts could pass while they are still waiting.
  */
 const MEET_WAN_AT_MS = ADDRESS_REUSED_AT_MS + PROFILES.wan.failMs + 2000;
 const HEALED_AT_MS = 33_000;
@@ -85,7 +85,7 @@ export const neighbors: Scene = {
       sim.injectFault(startMs, random.between(startMs, HEALED_AT_MS), drawFault(sim, faultTargets));
     }
     if (variant === 'established') {
-      // Both clusters lose power, and come back without contact to each other. The one that stood
+      // Both clusters lose power, and restart with a partition between them. The one that stood
       // down must remember that it did.
       for (const host of living) {
         sim.injectFault(POWER_LOSS_AT_MS, POWER_LOSS_AT_MS + 500, { kind: 'power-loss', host });
@@ -112,10 +112,9 @@ function createClusters(
   });
   for (const cluster of [firstCluster, secondCluster]) {
     const hosts = cluster.map((index) => sim.host(index));
-    // A failover delay postpones the calls to a dead member's address. Until it is over, only
-    // gossip would try that address, at random, which is too slow for the checker of I11. So with a
-    // random failover delay, we add a seed, since seeds are called every two seconds. That seed is
-    // the address of the cluster's first non-voter, which is the host that may die.
+    // With a failover delay, agents wait longer before they try a dead member's address, so the
+    // clusters could meet too late for the checker. Seeds are tried every two seconds, so we add
+    // the host that may die (the first non-voter) as a seed.
     for (const host of sim.world.randomFailoverDelayMs > 0 ? hosts : []) {
       host.launch = { ...host.launch, seeds: [...host.launch.seeds, hosts[VOTER_COUNT]!.address] };
     }
@@ -132,9 +131,9 @@ function createClusters(
 }
 
 /**
- * Has each of these hosts switch its cluster to the `wan` profile. Both clusters must switch,
- * because an agent that waits for another cluster's work to stop goes by its own profile. With a
- * shorter profile, it might start a second copy of that work too early.
+ * Has each of these hosts switch its cluster to the `wan` profile. Both clusters must switch. An
+ * agent uses its own profile to wait for the other cluster's work to stop, so with a shorter
+ * profile, it might start that work too early.
  */
 function changeToWan(sim: Simulation, hosts: readonly number[]): void {
   for (const host of hosts) {
@@ -168,7 +167,7 @@ function expectOutcome(sim: Simulation, living: readonly number[], variant: Vari
   }
 }
 
-/** Switches `dead` off for good at ADDRESS_REUSED_AT_MS, and restarts `heir` at its address. */
+/** Switches `dead` off for good, and restarts `heir` at its address. */
 function reuseAddress(sim: Simulation, dead: Host, heir: Host): void {
   sim.command(ADDRESS_REUSED_AT_MS - 2000, heir.index, { kind: 'stop' });
   sim.at(ADDRESS_REUSED_AT_MS, () => {

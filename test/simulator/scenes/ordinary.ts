@@ -1,12 +1,12 @@
 // A scene with the events of ordinary operation, such as restarts, partitions and new disks. They
 // happen in random order, and far more often than in real life.
 //
-// The scene `random-faults` picks a few unrelated faults, so it rarely restarts a majority at once.
-// Here most events hit several hosts together, as a power failure or a careless rollout does, and
-// the next one often starts before the cluster has recovered.
+// Most events hit several hosts together, as a power failure or a careless rollout does. The next
+// one often starts before the cluster has recovered. The scene `random-faults`, by contrast, rarely
+// restarts a majority at once.
 //
-// The scene stays inside the assumptions of RULES.md: no disk is copied or restored, nobody runs
-// `recover`, and too few hosts lose their disks to create a second cluster.
+// The scene stays within the assumptions in quorum/RULES.md: no disk is copied or restored, nobody
+// runs `recover`, and at most two hosts lose their disks.
 
 import { isMajorityLost } from '../world/disk.ts';
 import type { FaultAction } from '../world/faults.ts';
@@ -109,8 +109,8 @@ class RandomEvents {
   }
 
   /**
-   * Has an operator stop or start the lock `db`, which nobody holds. The checker of I12
-   * (../checkers/answers.ts) compares the agent's answer with what the cluster has really decided.
+   * Has an operator stop or start the unused lock `db`, which writes to the cluster state.
+   * ../checkers/answers.ts compares the agent's answer with what the cluster really decided (I12).
    */
   scheduleEntryWrite(atMs: number): void {
     const { random, nodes } = this.#sim;
@@ -134,8 +134,8 @@ class RandomEvents {
     for (const host of hosts) {
       const backMs = this.#drawEndMs(downMs);
       if (outage !== 'crash') this.#sim.injectFault(atMs, backMs, { kind: outage, host });
-      // Every outage includes a crash, which kills an agent that is slow to stop, and may move or
-      // rename the host.
+      // Every outage includes a crash. It kills an agent that is slow to stop, and it may change
+      // the host's address or name.
       this.#sim.injectFault(downMs, backMs, {
         kind: 'crash',
         host,
@@ -177,7 +177,9 @@ class RandomEvents {
     });
   }
 
-  /** Has the host leave, or has an operator on it add or remove a voter, or forget a member. */
+  /**
+   * Has the host leave, or sends its agent a request to add or remove a voter or forget a member.
+   */
   #changeVoters(atMs: number, host: number): void {
     const { random, nodes } = this.#sim;
     const request = (['remove', 'remove', 'add', 'forget', 'leave'] as const)[random.below(5)]!;
@@ -198,8 +200,8 @@ class RandomEvents {
   }
 
   /**
-   * Returns a random end for a fault that begins at `startMs`. Most faults are over within T_fail,
-   * and some last several times as long.
+   * Returns a random end time for a fault. Most faults are over within T_fail, but some last
+   * several times as long.
    */
   #drawEndMs(startMs: number): number {
     return Math.min(this.#healedMs, startMs + 100 + 16_000 * this.#sim.random.unit() ** 3);

@@ -1,7 +1,6 @@
-// Hosts that are short of CPU suffer a fault that hits many of them at once. The hosts stay slow
-// after the fault has ended, so if their retries kept each other busy, the cluster would never
-// recover. Agents prevent that by limiting their retries with a budget (R14), and the scene checks
-// that the cluster recovers in time (L6). src/quorum/RULES.md defines R14 and L6.
+// Hosts that are short of CPU suffer a fault that hits many of them at once. They stay slow
+// afterward, so their retries could keep each other too busy to ever recover. A budget for retries
+// prevents that (R14 in quorum/RULES.md). The scene checks that the cluster recovers in time (L6).
 
 import type { FaultAction } from '../world/faults.ts';
 import { seedOf } from '../world/world.ts';
@@ -13,8 +12,8 @@ const FAULTS_FROM_MS = 6000;
 const HEALED_AT_MS = 16_000;
 const RECOVERY_TIMEOUT_MS = 15_000;
 /**
- * The range from which we draw the share of its CPU that a voter needs when there are no faults. L6
- * only promises a recovery if that share is at most a third.
+ * A voter's CPU use without faults. Each run draws a value from this range. L6 only promises a
+ * recovery up to a third.
  */
 const CALM_LOAD = { min: 0.1, max: 1 / 3 };
 /** About how many small datagrams fit into a socket's receive buffer (../world/event-loop.ts). */
@@ -31,7 +30,7 @@ export const overload: Scene = {
   play(sim) {
     const { nodes, random, world } = sim;
     const voterCount = 3 + 2 * random.below(3);
-    // Only this many hosts are in the cluster from the start. Any others join it at `joinMs`.
+    // Only this many hosts are in the cluster from the start. Any others join at `joinAtMs`.
     const initialCount = random.chance(0.5) ? nodes : Math.max(voterCount, Math.floor(nodes / 2));
     world.maxVoters = voterCount;
     sim.addHosts(() => ({ seeds: range(0, 3).map(nameOf).map(seedOf) }));
@@ -62,8 +61,8 @@ export const overload: Scene = {
         sim.injectFault(startMs, endMs, action);
       }
     }
-    // Allow extra time for a voter to read and answer the backlog in its socket, because it sees no
-    // current packet until then.
+    // Allow extra time for a voter to read and answer the backlog in its socket. Until then, it
+    // only sees old packets.
     const drainMs = (2 * FULL_SOCKET_DATAGRAMS * datagramMs) / (1 - CALM_LOAD.max);
     sim.extraMs = drainMs;
     sim.expectFullRecovery(HEALED_AT_MS, RECOVERY_TIMEOUT_MS + drainMs, sim.untilMs + drainMs);

@@ -1,11 +1,10 @@
-// A scene with programs that hold locks through the library, and that are busy, blocked or hung
-// (R4). A *burst* is a stretch of computing during which a program's event loop doesn't run. A
-// *guard* is the process that kills a program when its lease ends (`overrun: 'kill'`).
+// A scene with busy, blocked or hung programs that hold locks through the library (R4 in
+// quorum/RULES.md). A *burst* is a computation that blocks a program's event loop. A *guard* is a
+// process that kills a program whose work outlasts its lease (`overrun: 'kill'`).
 //
-// The checkers verify that no two programs work under one lock at once, as long as their work can
-// be stopped in time (assumption 1 of RULES.md). A program without a guard breaks that assumption
-// if it blocks for too long. For such a program, we only check that it learns of a lost lock before
-// its callback gets another turn.
+// The checkers verify that no two programs work under one lock at once. That assumes that work can
+// be stopped in time (assumption 1). A program without a guard may block for too long for that. It
+// then only has to learn of a lost lock before its callback continues.
 
 import { drawFaults } from '../world/faults.ts';
 import type { Host } from '../world/host.ts';
@@ -16,7 +15,7 @@ import type { Simulation } from './simulation.ts';
 const FAULTS_FROM_MS = 4000;
 const HEALED_AT_MS = 28_000;
 const RECOVERY_TIMEOUT_MS = 14_000;
-/** Some program has to work under each lock within this time before the end of the scene. */
+/** A lock counts as in use if a program has worked under it this recently. */
 const IN_USE_WITHIN_MS = 8000;
 /** The burst lengths to draw from. Without a guard, assumption 1 allows 600 ms at most. */
 const BURSTS_MS = [0, 100, 300, 600, 600, 600, 2000, 2000];
@@ -33,7 +32,7 @@ export const programs: Scene = {
     const { random, world } = sim;
     sim.startExistingCluster(Math.min(5, sim.nodes));
     world.links.capture(256, 5);
-    // Programs take turns with the lock `shared`, but never release `kept` of their own accord.
+    // Programs take turns with the lock `shared`, but never release `kept` voluntarily.
     const [shared, kept] = [new WatchedLock(sim, 'shared'), new WatchedLock(sim, 'kept')];
     for (const host of world.hosts) {
       blockAtRandom(sim, shared.addProgram(host, random.between(500, 2500)));
@@ -42,13 +41,13 @@ export const programs: Scene = {
     }
 
     const faults = drawFaults(random, sim.nodes, { fromMs: FAULTS_FROM_MS, toMs: HEALED_AT_MS });
-    // Leave out suspends, which break assumption 1: the guard sleeps along with its machine, and a
-    // program resumes its burst as soon as the machine wakes.
+    // Leave out suspends, which break assumption 1. The guard sleeps with its machine, and can't
+    // keep the program from resuming its burst on wake-up.
     for (const { startMs, endMs, action } of faults.filter((f) => f.action.kind !== 'suspend')) {
       sim.injectFault(startMs, endMs, action);
     }
-    // Crash or pause the agent on the host that last worked under `kept`. Nobody can tell the
-    // program about that, so it has to notice by itself.
+    // Crash or pause the agent on the host that last worked under `kept`. The program gets no
+    // warning, and has to notice by itself.
     const startMs = random.between(FAULTS_FROM_MS, HEALED_AT_MS - 10_000);
     const kind = random.chance(0.5) ? 'crash' : 'pause';
     sim.at(startMs, () =>
@@ -82,8 +81,8 @@ class WatchedLock {
 
   /**
    * Starts a program that works for `workMs` each time it gets the lock. The scene fails if the
-   * program works on after a newer holder has begun, or loses the lock after the cluster has
-   * recovered.
+   * program keeps working after a newer holder has begun. It also fails if the program loses the
+   * lock after the deadline for recovery.
    */
   addProgram(host: Host, workMs: number): Program {
     const { random, world } = this.#sim;
@@ -126,8 +125,8 @@ function blockAtRandom(sim: Simulation, program: Program): void {
 }
 
 /**
- * Hangs the program at a random time, or as soon after that as it is waiting for the lock. No
- * operator kills it afterward.
+ * Picks a random time, and hangs the program when it next waits for the lock. No operator kills it
+ * afterward.
  */
 function hangWhileWaiting(sim: Simulation, program: Program): void {
   const fromMs = sim.random.between(FAULTS_FROM_MS, HEALED_AT_MS);

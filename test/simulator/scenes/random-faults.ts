@@ -1,6 +1,6 @@
-// The workhorse scene, which we play with thousands of seeds. Three to nine voters and a few other
-// members suffer at least three random faults. Once those are over, every member must become
-// quorate again, under one leader.
+// The main scene, which we play with thousands of random seeds. Three to nine voters and a few
+// other members suffer at least three random faults. Afterward, every member must become quorate
+// again, under one leader.
 
 import { seedOf } from '../world/world.ts';
 import type { Scene } from './scene.ts';
@@ -29,7 +29,7 @@ export const randomFaults: Scene = {
       world.hosts.slice(0, voterCount),
       world.hosts.slice(voterCount, voterCount + nonVoterCount),
     );
-    // Record one packet in seven, so that a random fault can replay the last 256 of them.
+    // Record every seventh packet and keep the last 256, for `replay` faults.
     world.links.capture(256, 7);
     const healedMs = Math.max(FAULTS_FROM_MS + 1000, sim.untilMs - CALM_MS);
     // The last host stays off for now, so that a `join` fault has a new host to start.

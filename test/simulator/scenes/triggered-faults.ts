@@ -1,13 +1,13 @@
-// A scene whose random faults are triggered by the protocol's own progress. With purely random
-// timing, the same sequence of events would turn up once in thousands of seeds, if ever.
+// A scene whose faults are triggered by the protocol's own progress. Random timing would produce
+// this sequence once in thousands of seeds, if ever.
 //
-// The last host restarts and asks for a *session*, which is its right to run workloads (R2). Then
-// each of these steps schedules the next:
+// The last host restarts and asks for a *session*, the right to run workloads (R2 in
+// quorum/RULES.md). Then each step schedules the next:
 //
 // 1. `deafen`: the host stops receiving, so it doesn't learn of its new session.
-// 2. `holdPackets`: the network holds back the host's packets. The voters no longer hear the host,
-//    so they set out to end its session.
-// 3. `interruptDecision`: only some voters accept that end, and then the held packets arrive.
+// 2. `holdPackets`: the network holds back the host's packets. The voters no longer hear it, and
+//    propose to end its session.
+// 3. `interruptDecision`: only some voters accept that proposal, and then the held packets arrive.
 
 import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
@@ -51,7 +51,8 @@ export const unknownSession: Scene = {
           disk.durable.acceptor.version > (process?.node.clusterState?.version ?? 0)
         );
       };
-      // A decision is under way once a majority has promised. If none begins, we go on anyway.
+      // A Paxos decision is under way once a majority has promised. If none begins in time, we go
+      // on anyway.
       const isDeciding = (): boolean =>
         2 * voters.filter(hasPromised).length > voters.length || world.nowMs > failAtMs + 1500;
       sim.at(failAtMs - 1000, () =>

@@ -30,13 +30,11 @@ export class EncryptedCluster extends SimulatedCluster {
   readonly plain: Packet[] = [];
   /** The datagrams and TCP requests sent while `isCapturing` was set, after encryption. */
   readonly encrypted: Packet[] = [];
-  /** How many packets failed to decrypt. */
+  /** How many packets failed to decrypt or were rejected as replays. */
   refusedCount = 0;
   /** How many packets were decrypted and passed on to an agent. */
   openedCount = 0;
-  /**
-   * For each address, the receiver that takes encrypted packets, and the cipher that opens them.
-   */
+  /** Each address's receiver for encrypted packets, and the cipher that decrypts them. */
   readonly #endpoints = new Map<
     Address,
     { readonly receiver: Receiver; readonly cipher: PacketCipher }
@@ -119,8 +117,8 @@ export class EncryptedCluster extends SimulatedCluster {
   }
 
   /**
-   * Hands a packet to an agent's encryption layer as it is, bypassing the network. By default, it
-   * comes from an address that belongs to no agent.
+   * Hands raw bytes to an agent's encryption layer, bypassing the network. The default sender is an
+   * address that belongs to no agent.
    */
   deliver(
     { address }: SimulatedAgent,
@@ -154,8 +152,8 @@ export class EncryptedCluster extends SimulatedCluster {
 }
 
 /**
- * Has three new hosts create a cluster, and then starts two more, which join once the test lets
- * time pass. All packets are captured from the very first start.
+ * Has three new hosts create a cluster, and then starts two more. Those join once the test lets
+ * time pass. All packets are captured.
  */
 export function recordedBootstrap(hasVoterRole: (ordinal: number) => boolean = () => true) {
   const cluster = new EncryptedCluster();

@@ -18,9 +18,7 @@ export function holds(lock: string): (agent: SimulatedAgent) => boolean {
   return (agent) => quorate(agent) && agent.held().some((held) => held.lock === lock);
 }
 
-/**
- * Requests a lock with one slot. `number` identifies the request, so that `release` can name it.
- */
+/** Requests a lock with one slot. Pass the same `number` to `release`. */
 export function request(agent: SimulatedAgent, lock: string, number = 1): void {
   agent.command({ kind: 'request-lock', number, lock, slots: 1, priority: 0 });
 }
@@ -29,7 +27,10 @@ export function release(agent: SimulatedAgent, number = 1): ReturnType<Simulated
   return agent.command({ kind: 'release-lock', number, goesLast: false });
 }
 
-/** Returns the command with which the operator `by` stops a lock, so that nobody gets it (R8). */
+/**
+ * Returns the command by which an operator stops a lock, so that nobody gets it (R8 in
+ * quorum/RULES.md). `by` is the operator's name.
+ */
 export function stopLockCommand(
   lock: string,
   by = 'anna',
@@ -38,9 +39,9 @@ export function stopLockCommand(
 }
 
 /**
- * Starts counting the holders of the lock `web` after every step of the simulation, by setting
- * `cluster.afterEachJob`. The returned object stays up to date: `most` is the highest count so far,
- * and `twiceMs` the total time with more than one holder.
+ * Counts the holders of the lock `web` after every step of the simulation, replacing any
+ * `cluster.afterEachJob`. The result stays up to date: `most` is the highest count so far, and
+ * `twiceMs` is the total time with more than one holder.
  */
 export function watchHolders(cluster: SimulatedCluster): {
   readonly most: number;
@@ -59,9 +60,8 @@ export function watchHolders(cluster: SimulatedCluster): {
 }
 
 /**
- * Lets time pass, and restarts any agent that exits in order to rejoin or after a `recover`, as
- * happens in production. The new agent replaces the old one in `agents`, and requests the lock
- * `web`.
+ * Lets time pass. As in production, an agent is restarted if it exits to rejoin or after a
+ * `recover`. The new agent replaces the old one in `agents`, and requests the lock `web`.
  */
 export function passWithRestarts(
   cluster: SimulatedCluster,

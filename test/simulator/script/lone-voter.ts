@@ -71,8 +71,8 @@ export class LoneVoter {
   }
 
   /**
-   * Completes the pending write, if there is one. If `isKept` is false, the disk reports success
-   * without storing the state, like one that ignores flushes.
+   * Completes the pending write, if there is one. If `isStored` is false, the disk reports success
+   * but loses the state, as if it ignored flushes.
    */
   finishWrite(now: MonotonicMs = asMonotonic(0), isKept = true): void {
     const write = this.#pendingWrite;
@@ -83,7 +83,7 @@ export class LoneVoter {
     this.#beginWrite();
   }
 
-  /** Kills the process and restarts it from its disk. Pass `disk` to replace the contents first. */
+  /** Kills the process and restarts it from its disk. `disk` replaces the disk's contents first. */
   crash(now: MonotonicMs = asMonotonic(0), disk = this.#disk): void {
     this.#disk = disk;
     this.#pendingWrite = null;
@@ -99,8 +99,8 @@ export class LoneVoter {
   }
 
   /**
-   * Creates an acceptor from the state on disk. Its stubbed surroundings say that it may vote, and
-   * that the voters and the failover delay last changed long ago.
+   * Creates an acceptor from the state on disk. Stubs tell it that it may vote, and that the voters
+   * and the failover delay last changed long ago.
    */
   #startAcceptor(now: MonotonicMs): Acceptor {
     const { clusterState } = this;

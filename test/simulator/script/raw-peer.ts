@@ -23,8 +23,8 @@ export class RawPeer {
   readonly received: Envelope[] = [];
 
   /**
-   * Listens on `transport`. `answer` returns the reply to a TCP request, or null for no reply.
-   * Without an `answer` function, the peer never replies.
+   * Listens on `transport`. `answer` returns the reply to a TCP request. If `answer` is null or
+   * returns null, the peer doesn't reply.
    */
   constructor(transport: MemoryTransport, answer: ((request: Envelope) => Envelope | null) | null) {
     this.#transport = transport;
