@@ -1,5 +1,5 @@
-// The clusters that most scripts (see cluster.ts) start from, and common queries about their
-// agents.
+// Starting clusters and common queries for *scripts*, the tests that drive a cluster step by step
+// (cluster.ts).
 
 import { expect } from 'vitest';
 import {
@@ -66,8 +66,8 @@ export function grownCluster(
 }
 
 /**
- * Returns the first time, from `sinceMs` on, at which any agent reported `agent` as failed, or
- * Infinity if none did.
+ * Returns when `agent` was first reported as failed, or Infinity if never. Ignores reports before
+ * `sinceMs`.
  */
 export function failedAt(
   cluster: SimulatedCluster,

@@ -15,8 +15,8 @@ export class SimulatedDns implements Resolver {
   readonly #addresses = new Map<string, Address[]>();
   isDown = false;
   /**
-   * If set, every answer takes exactly this long, and a name that has no record is taken to be a
-   * literal address. Tests that are driven step by step use this (script/cluster.ts).
+   * Replaces the random ANSWER_MS, for step-by-step tests (script/cluster.ts). Setting it also
+   * makes us treat unknown names as literal addresses.
    */
   fixedAnswerMs: number | null = null;
 

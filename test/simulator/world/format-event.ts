@@ -4,7 +4,7 @@ import type { CoreEvent } from '../../../src/quorum/index.ts';
 
 type MemberEvent = Extract<CoreEvent, { readonly address: unknown }>;
 
-/** Formats the event. If it's about a member, `describeMember` returns what to call that member. */
+/** Formats the event. `describeMember` labels the member in events such as `member-failed`. */
 export function formatEvent(
   event: CoreEvent,
   describeMember = ({ member }: MemberEvent): string => member,

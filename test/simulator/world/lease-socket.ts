@@ -1,10 +1,9 @@
-// Simulates the Unix socket between a lease holder (client.ts or program.ts) and the lease registry
-// of its agent.
+// Simulates the Unix socket between a lease holder (client.ts or program.ts) and its agent. The
+// logic at both ends is production code.
 //
-// The holder opens a *stream*, on which the agent sends it messages about its lease, in order. It
-// also makes separate requests, to renew the lease or to report that its work has ended. Requests
-// can overtake each other, and an agent that has exited never answers. The socket only carries all
-// this: the decisions are made by production code at either end.
+// The holder opens a *stream*, on which the agent sends messages about the lease, in order.
+// Separate requests renew the lease or report that the work has ended. Requests can overtake each
+// other, and an agent that has exited never answers.
 
 import type { LeaseConnection, LeaseRegistry } from '../../../src/agent/leases/registry.ts';
 import type { LeaseMessageJson } from '../../../src/api-types.ts';
@@ -18,9 +17,9 @@ import type { AgentProcess } from './process.ts';
 
 /** The process at the client's end of the socket. */
 interface SocketOwner {
-  /** The period in which a job wants to run, or null if the work isn't a job. */
+  /** The period in which a periodic job wants to run, or null for other work. */
   readonly period: Period | null;
-  /** Identifies the process that does the work, or is null if the work can outlive the client. */
+  /** The id of the process that does the work, or null if the work can outlive the client. */
   readonly process: string | null;
   /** Whether work that outlasts its lease is killed, or may continue. */
   readonly overrun: 'kill' | 'report';
@@ -45,7 +44,7 @@ export class LeaseSocket {
   #stream: { connection: LeaseConnection | null } = { connection: null };
   /** The id that the agent has given this client, or null before the agent's first message. */
   #clientId: string | null = null;
-  /** The cluster and the id of the agent that sent the latest message. */
+  /** The cluster id and node id of the agent that sent the latest message. */
   #agentIdentity: Pick<Child, 'cluster' | 'id'> | null = null;
 
   constructor(deps: ClientDependencies, owner: SocketOwner) {
@@ -78,9 +77,9 @@ export class LeaseSocket {
   }
 
   /**
-   * Asks the agent to renew the lease, and calls `onResult` once, with the answer or a timeout. We
-   * deliver both through the timer function `after`. By its choice of that function, the caller
-   * decides whether they have to wait while its event loop is blocked.
+   * Asks the agent to renew the lease, and calls `onResult` once, with the answer or a timeout.
+   * Both are delivered through `after`. Pass a timer that ignores a blocked event loop to get the
+   * result even then.
    */
   renew(
     client: string,
@@ -130,7 +129,10 @@ export class LeaseSocket {
     this.connectSoon();
   }
 
-  /** Opens a stream to the host's agent, unless we have already asked this process for one. */
+  /**
+   * Opens a stream to the host's agent, at most once per agent process. Retries if the agent is
+   * down.
+   */
   readonly #connect = (): void => {
     const { host, scope, request } = this.#deps;
     const { period, process, overrun, after } = this.#owner;
@@ -139,7 +141,7 @@ export class LeaseSocket {
     this.#agent = host.process;
     const stream: { connection: LeaseConnection | null } = { connection: null };
     this.#stream = stream;
-    // Timers can fire out of order, so each one delivers the oldest message in this queue.
+    // Timers can fire out of order. To keep the messages in order, each timer delivers the oldest.
     const messages: LeaseMessageJson[] = [];
     const send = (message: LeaseMessageJson): void => {
       messages.push(message);
@@ -170,9 +172,7 @@ export class LeaseSocket {
     this.#owner.onInput({ kind: 'message', message });
   }
 
-  /**
-   * Runs `work` in the agent's process after the socket's latency, unless that process has ended.
-   */
+  /** Runs `job` in the agent after the socket's latency, unless the agent has exited by then. */
   #request(work: (leases: LeaseRegistry) => void): void {
     const { host, world } = this.#deps;
     const { process } = host;
