@@ -1,4 +1,4 @@
-// Parses command lines for the programs behind `npm run`. A bad option prints a pointer to --help
+// Parses the command lines of our `npm run` scripts. After a bad option, the script suggests --help
 // and exits with code 64.
 
 import { type ParseArgsConfig, parseArgs } from 'node:util';
@@ -38,7 +38,7 @@ export async function runProgram<const C extends ParseArgsConfig>(
   }
 }
 
-/** Parses `given` as a whole number from `min` to `max`, or throws a UsageError. */
+/** Parses `text` as a whole number from `min` to `max`, or throws a UsageError. */
 export function integerFlag(flag: string, given: string, min: number, max: number): number {
   const value = Number(given);
   if (!/^\d+$/.test(given) || value < min || value > max) {
@@ -48,7 +48,7 @@ export function integerFlag(flag: string, given: string, min: number, max: numbe
 }
 
 /**
- * Parses `given` as a comma-separated list of names from `known`, or throws a UsageError. Returns
+ * Parses `text` as a comma-separated list of names from `known`, or throws a UsageError. Returns
  * all of `known` if the flag wasn't given.
  */
 export function choicesFlag(

@@ -1,4 +1,4 @@
-// Counts what is alive in a V8 heap snapshot. Unlike the heap's size, counts show even a small
+// Counts the live values in a V8 heap snapshot. Unlike the heap's size, counts reveal even a small
 // leak, and say what has leaked.
 
 /**
@@ -21,6 +21,7 @@ export function countObjects(
   const nodes = parseSnapshot(json);
   const counts = new Map<string, number>();
   const reached = new Set([nodes[0]!]);
+  // The loop also visits the nodes that it adds to the set.
   for (const { type, name, references } of reached) {
     const kind = type === 'object' ? name : type;
     if (COUNTED_TYPES.test(type)) counts.set(kind, (counts.get(kind) ?? 0) + 1);

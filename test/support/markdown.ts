@@ -48,8 +48,8 @@ export function readPage(markdown: string): Page {
 }
 
 /**
- * Returns the code blocks of the manual page `topic`, or of the README if `topic` is "README". With
- * `language`, returns only the blocks in that language.
+ * Returns the code blocks of the manual page `topic`, which may also be "README". With `language`,
+ * returns only the blocks in that language.
  */
 export function examplesOf(topic: string, language?: string): string[] {
   const file = new URL(

@@ -1,10 +1,10 @@
-// Finds leaks without knowing where to look, by walking everything that an object refers to. Only a
-// debugger can read private fields, so we attach one to our own thread. Closures aren't followed.
+// Walks everything that an object refers to, so that tests can find leaks. Closures aren't
+// followed. Only a debugger can read private fields, so we attach one to our own thread.
 
 import { type Runtime, Session } from 'node:inspector';
 
 /**
- * Returns every value that is reachable from `root`, each mapped to a field that holds it, such as
+ * Maps every value that is reachable from `root` to a field that holds it, such as
  * `EventLog.#events`.
  */
 export function reachableFrom(root: object): Map<unknown, string> {

@@ -1,8 +1,7 @@
 // The path of the repository's top folder. Import it from here, rather than computing it elsewhere.
 //
-// `npm run bench`, `pictures` and `nemesis` bundle their helpers into one file (scripts/run.mjs),
-// where `import.meta.dirname` is the bundle's folder. That folder is two levels below the top, just
-// like this one, so the path below is right in both cases.
+// scripts/run.mjs bundles programs such as `npm run bench` into .cache/NAME, which changes
+// `import.meta.dirname`. The path below still works, because that folder is as deep as this one.
 
 import { join } from 'node:path';
 

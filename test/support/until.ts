@@ -3,9 +3,8 @@
 /** The longest pause between two polls. */
 const PAUSE_MS_MAX = 100;
 /**
- * The default timeout. It's long because on a busy machine, just starting a process can take over
- * ten seconds. It's shorter than a test's own timeout, so that a failure says what we were waiting
- * for.
+ * The default timeout. On a busy machine, just starting a process can take over ten seconds. But we
+ * must time out before the test does, because only our error says what we were waiting for.
  */
 const TIMEOUT_MS = 45_000;
 

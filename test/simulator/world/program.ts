@@ -1,16 +1,13 @@
 // Simulates a Node.js program that keeps requesting a lock with the library. Unlike `quorate run`
-// (client.ts), it does the work in a callback on its own event loop.
+// (client.ts), it does its work in a callback on its own event loop.
 //
-// The lease holder (run/lease-holder.ts) and the agent's registry are production code. We simulate
-// what library/locks/held-lock.ts connects the holder to: the event loop, the callback and, for
-// `overrun: 'kill'`, the guard that kills the program if the callback outlives its lease.
+// The lease holder (run/lease-holder.ts) and the agent's side of the lease are production code. We
+// simulate the event loop, the callback and the *guard*. With `overrun: 'kill'`, the guard kills
+// the program if the callback doesn't stop in time.
 //
-// The callback is a loop. In each *round* it checks its abort signal, and then computes for a
-// while, which we call a *burst*. A burst blocks the event loop, so timers and the agent's answers
-// have to wait for its next iteration, or *turn*.
-//
-// Assumption 1 in quorum/RULES.md limits how long a program without a guard may block. The limit is
-// a share of T_stop, the time that work gets to stop once its lease has run out.
+// The callback works in *rounds*. In each, it checks its abort signal and then computes for a
+// while, which we call a *burst*. A burst blocks the event loop. Timers and the agent's answers
+// then wait for the event loop's next iteration, or *turn*.
 
 import type { LeaseHeldJson } from '../../../src/api-types.ts';
 import { type Instant, instantOf } from '../../../src/run/deadline.ts';
@@ -25,27 +22,33 @@ export interface ProgramOptions {
   readonly burstMs: number;
   /** The callback returns after this long. */
   readonly workMs: number;
-  /** Called in each round in which the callback carries on with its work. */
+  /** Called in every round, except the one in which the callback returns. */
   readonly onWork: (token: number) => void;
   /** Called when the lock is lost, or the guard kills the program. */
   readonly onInterrupted: (reason: string) => void;
 }
 
-/** Assumption 1 lets a program without a guard block its event loop for this share of T_stop. */
+/**
+ * The longest that a program without a guard may block its event loop, as a share of T_stop
+ * (assumption 1 in quorum/RULES.md). T_stop is the time that work gets to stop once its lease has
+ * run out.
+ */
 const BLOCK_SHARE_MAX = 0.6;
-/** The part of T_stop that is reserved for killing the process, as in held-lock.ts. */
+/** The part of T_stop that is reserved for the kill, as in library/locks/held-lock.ts. */
 const KILL_RESERVE_MS = 100;
-/** The next attempt starts within this time after the previous one has ended. */
+/** The longest pause between two attempts. */
 const RESTART_MS = 500;
 /** The time between two rounds of a callback that doesn't compute. */
 const IDLE_ROUND_INTERVAL_MS = 100;
 /**
- * How many turns of the event loop a renewal takes before it leaves the process. A real request has
- * to be batched, connected and sent. Its answer needs one more turn.
+ * How many turns of the event loop it takes to send a renewal, since a real request has to be
+ * batched, connected and sent. Receiving the answer takes one more.
  */
 const TURNS_TO_SEND = 3;
 
-/** Keeps the program going, as a service manager would. */
+/**
+ * The simulated program. Whenever an attempt ends, it starts another, as a service manager would.
+ */
 export class Program {
   readonly #deps: ClientDependencies;
   readonly #options: ProgramOptions;
@@ -108,19 +111,19 @@ class Attempt {
   #work: { readonly child: Child; readonly stopMs: number; readonly untilMs: number } | null = null;
   #isAborted = false;
   #isOver = false;
-  /** The callbacks that are waiting for the event loop's next turn. */
+  /** The timers and answers that are waiting for the event loop's next turn. */
   #queuedJobs: (() => void)[] = [];
   #isBlocked = false;
   /**
-   * Whether the callback has begun a burst, so that its next round is due once the event loop has
-   * had a turn. Otherwise, a timer starts the next round.
+   * Whether the next round starts right after the event loop's next turn. If not, a timer starts
+   * it.
    */
   #isBetweenBursts = false;
-  /** The length of a block that a scene asked for while the loop was already blocked, or 0. */
+  /** The length of a block that `blockSoon` has postponed, or 0. */
   #nextBlockMs = 0;
   /**
-   * Whether the program has blocked for longer than assumption 1 allows. This is true from the
-   * start of that block until the callback's next round.
+   * Whether a program without a guard has broken assumption 1. This is true from the start of the
+   * overlong block until the callback's next round.
    */
   #hasBlockedTooLong = false;
   #cancelTick = (): void => {};
@@ -140,7 +143,7 @@ class Attempt {
   }
 
   /**
-   * The running callback, for the checkers. We hide it while the program breaks assumption 1,
+   * The running callback, for the checkers. It is hidden while the program breaks assumption 1,
    * because the library guarantees nothing then.
    */
   get child(): Child | null {
@@ -217,14 +220,16 @@ class Attempt {
     else this.#compute(0);
   }
 
-  /** Blocks the event loop for `ms`, or for longer if a scene has asked for that. */
+  /** Blocks the event loop for `ms`, or for the postponed block's length if that is longer. */
   #compute(ms: number): void {
     const blockMs = Math.max(ms, this.#nextBlockMs);
     this.#nextBlockMs = 0;
     if (blockMs > 0) this.#block(blockMs);
   }
 
-  /** Runs one round of the callback, which returns if it was aborted or its time is up. */
+  /**
+   * Runs one round of the callback. Ends the attempt if the signal has aborted or the time is up.
+   */
   readonly #runRound = (): void => {
     const { world } = this.#deps;
     const { child, untilMs } = this.#work!;

@@ -3,9 +3,9 @@ import { decodeState, encodeState } from '../../../src/agent/state/state-file.ts
 import { ESTABLISHED_MS } from '../../../src/quorum/index.ts';
 
 /**
- * Edits a stopped agent's state file so that its cluster counts as *established*, without a wait of
- * ten minutes (R11). Once the agent is restarted, the other members adopt that age from it.
- * src/quorum/cluster-age.ts explains why the age matters.
+ * Edits a stopped agent's state file so that its cluster is ten minutes old, and thus *established*
+ * (R11 in quorum/RULES.md). Once the agent restarts, the other members adopt that age.
+ * quorum/cluster-age.ts explains why it matters.
  */
 export function establishCluster(stateFile: string): void {
   const decoded = decodeState(readFileSync(stateFile, 'latin1'));

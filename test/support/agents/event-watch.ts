@@ -22,7 +22,7 @@ export interface ReportedEvent {
 }
 
 /**
- * Appends the agent's events to `events`, starting with its backlog, until the agent exits.
+ * Appends the agent's past and future events to `events`, until the agent closes the stream.
  * Resolves once the stream is open.
  */
 export async function watchEvents(
@@ -47,8 +47,8 @@ export async function watchEvents(
 function withTimestamps(host: string, event: EventJson): ReportedEvent {
   const receivedAtMs = sharedNowMs();
   const agentClockMs = sharedMsOf(Date.parse(event.occurredAt));
-  // A test may have shifted the agent's wall clock, but only by whole hours (children/clock.cjs).
-  // So we undo the shift by rounding the difference between the two times to hours.
+  // A test may have shifted the agent's wall clock by whole hours (children/clock.cjs). The
+  // difference between the two times, rounded to hours, is that shift, and we undo it.
   const reportedAtMs = agentClockMs + Math.round((receivedAtMs - agentClockMs) / HOUR_MS) * HOUR_MS;
   return {
     host,

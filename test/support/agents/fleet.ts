@@ -34,14 +34,11 @@ import { until } from '../until.ts';
 
 export const executable = join(root, 'dist/quorate.cjs');
 
-/**
- * The timeout for waits and requests. It allows for a busy machine, and only a failing test waits
- * this long.
- */
+/** The timeout for waits and requests, long enough for a busy machine. */
 const WAIT_MS_MAX = 60_000;
 /**
- * The agents' gossip port, which they can share because each has its own address. We avoid the
- * default of 7946, which a real agent on this host may be using.
+ * The gossip port of all agents, each of which has its own IP address. We avoid the default of
+ * 7946, which a real agent on this host may be using.
  */
 const PORT = 17_946;
 
@@ -63,15 +60,15 @@ export interface ApiResponse {
 export interface LaunchOptions {
   /** The agent's name. Default: n1. */
   readonly name?: string;
-  /** Flags in addition to those that every agent gets. Default: --dev. */
+  /** The flags other than --name, --bind, --socket, --state-dir and --profile. Default: --dev. */
   readonly flags?: readonly string[];
   /** The value of --bind, or '' to omit that flag. Default: a new loopback address. */
   readonly bind?: string;
   /** Pass an earlier agent's state directory to continue as that node. Default: a new directory. */
   readonly stateDir?: string;
   /**
-   * A command prefix such as `ip netns exec NAME`. It must keep the process id, so that our signals
-   * reach the agent.
+   * A command prefix such as `ip netns exec NAME`. It must exec the agent rather than fork, so that
+   * our signals reach the agent.
    */
   readonly via?: readonly string[];
   /** The path of the agent's API socket. Default: a new path. */
@@ -219,8 +216,8 @@ export class AgentProcess extends QuorateProcess {
   }
 
   /**
-   * Waits until the agent's status satisfies `predicate`. `what` follows the agent's name in the
-   * timeout's message, as in "n1 is quorate".
+   * Waits until the agent's status satisfies `predicate`. `what` describes the condition in the
+   * error message, such as "is quorate".
    */
   until(
     what: string,
@@ -259,9 +256,8 @@ export class AgentProcess extends QuorateProcess {
     const response = await new Promise<IncomingMessage>((resolve, reject) =>
       outgoing.once('response', resolve).on('error', reject),
     );
-    // The agent answers 408 if a request takes over two seconds to arrive, which happens when the
-    // agent or the test stalls on a busy machine. It hasn't read the request, so it's safe to
-    // retry.
+    // The agent answers 408 if a request takes over two seconds to arrive, as it may on a busy
+    // machine. The agent hasn't acted on the request, so it's safe to retry.
     if (response.statusCode === 408) {
       response.resume();
       return this.requestJson(method, path, body);
@@ -351,8 +347,7 @@ export interface FleetOptions {
   readonly env?: NodeJS.ProcessEnv;
   /**
    * Whether to put the state directories in /dev/shm. Every decision of the cluster waits for an
-   * fsync, which can take seconds on a busy disk. Set this if a test expects the fault that it
-   * injects to be the only cause of delay.
+   * fsync, which can take seconds on a busy disk. Set this if such delays would upset the test.
    */
   readonly hasStateInMemory?: boolean;
 }
@@ -385,8 +380,8 @@ export class Fleet {
   }
 
   /**
-   * Returns the next of this process's 250 loopback addresses. Their middle two bytes come from our
-   * process id, so that test files that run at the same time are unlikely to collide.
+   * Returns the next of this process's 250 loopback addresses. The middle two bytes come from our
+   * process id, so concurrent test files are unlikely to collide.
    */
   newAddress(): string {
     return `127.${16 + ((process.pid >> 8) % 200)}.${process.pid % 256}.${1 + (addressCount++ % 250)}`;
@@ -454,8 +449,7 @@ export class Fleet {
 
   /**
    * Starts `count` agents named n1, n2 and so on, and waits for their cluster to settle. n1 creates
-   * the cluster and leads it, and the others join. `flagsFor` returns additional flags for the
-   * agent with a given IP address.
+   * the cluster and leads it. `flagsFor` returns an agent's additional flags, given its IP address.
    */
   async cluster<N extends number>(
     count: N,
@@ -477,12 +471,13 @@ export class Fleet {
 
   /**
    * Waits until every agent is quorate, knows a leader, and has the same cluster state with a full
-   * set of voters. This keeps the changes that follow startup from disturbing a test.
+   * set of voters. Otherwise, the cluster could still be changing when the test begins.
    */
   async waitUntilSettled(agents: readonly AgentProcess[]): Promise<void> {
     for (const agent of agents) await this.waitForSocket(agent);
     const count = Math.min(7, agents.length);
-    // The cluster only grows to an odd number of voters (R7), and by default to at most seven.
+    // The cluster only grows to an odd number of voters, by default at most seven (R7 in
+    // quorum/RULES.md).
     const voterCount = count % 2 === 0 ? count - 1 : count;
     await this.waitFor(
       `all are quorate, and hold one cluster state with ${voterCount} voters and a leader`,
@@ -508,8 +503,7 @@ export class Fleet {
 
   /**
    * Waits until each of `agents` lists exactly the members in `wanted`, in that order and in those
-   * states. A peer that the agent knows only through gossip doesn't count as alive until it has a
-   * session in the cluster.
+   * states. A peer only counts as alive once the cluster has admitted it and given it a session.
    */
   async waitForView(
     agents: readonly AgentProcess[],
@@ -597,7 +591,7 @@ export class Fleet {
 
 /**
  * Returns a port that is currently free for both UDP and TCP. Pass an address that only you use, so
- * that no other process can take the port in the meantime.
+ * that no other process takes the port before you bind it.
  */
 export async function freePort(host: string): Promise<number> {
   const server = createServer().listen(0, host);

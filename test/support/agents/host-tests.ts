@@ -1,5 +1,5 @@
 // Gives one test a cluster of hosts in network namespaces (see hosts.ts). The test must have the
-// tag `hosts`, so that it's skipped on machines that can't create them.
+// tag `hosts`, so that it's skipped on machines that can't create namespaces.
 
 import { onTestFinished } from 'vitest';
 import { Hosts } from './hosts.ts';

@@ -29,8 +29,8 @@ export interface Host {
   /** The host's current agent, which each restart replaces. */
   agent: AgentProcess;
   /**
-   * The host's private disk, and a file with its clock offset in hours. This is null unless the
-   * option `hasOwnDiskAndClock` is set.
+   * The host's private disk, and the file that holds its clock's offset in hours. This is null
+   * without `hasOwnDiskAndClock`.
    */
   readonly hardware: { readonly disk: SmallDisk; readonly clockFile: string } | null;
 }
@@ -101,9 +101,9 @@ export class Hosts {
   }
 
   /**
-   * Starts a worker under `quorate run`. The worker has the host's name, such as "n1", or "n1 job"
-   * if it needs the lock. `isOnce` passes --once, so that the worker runs for a single lease.
-   * `isStubborn` makes the worker ignore SIGTERM.
+   * Starts a worker under `quorate run`. The worker is named after its host: "n1", or "n1 job" if
+   * it needs the lock. `isOnce` passes --once, so that it runs for a single lease. `isStubborn`
+   * makes it ignore SIGTERM.
    */
   run(
     host: Host,
@@ -121,16 +121,18 @@ export class Hosts {
   }
 
   /**
-   * Erases a stopped host's disk. First it saves the host's current key to the agents' key file,
-   * just as an operator would supply the current key. The original key may have been rotated out,
-   * and the other agents would refuse a host that came back with it.
+   * Erases a stopped host's disk. First it copies the host's current key to the shared key file, as
+   * an operator would. After a key rotation, the other agents would refuse a host that came back
+   * with the original key.
    */
   wipe({ agent, hardware }: Host): void {
     replaceFile(this.#keyFile, hardware!.disk.read(join(agent.stateDir, 'key')));
     hardware!.disk.wipe();
   }
 
-  /** Restarts this host's agent with the same state directory and socket. */
+  /**
+   * Restarts this host's agent with the same state directory and socket, and collects its events.
+   */
   async startAgain(host: Host, bind = host.agent.bind): Promise<void> {
     this.launchAgain(host, bind);
     await this.collectEvents(host);
@@ -156,7 +158,7 @@ export class Hosts {
     await watchEvents(host.agent, this.events);
   }
 
-  /** Floods `to` with more invalid datagrams than a paused process's socket buffer can hold. */
+  /** Floods `to` with enough invalid datagrams to fill its socket buffer while it's paused. */
   async fillBuffer(to: Host, from: Host): Promise<void> {
     const { net } = this;
     await command([
@@ -201,10 +203,7 @@ export class Hosts {
     return this.hosts.find(({ name }) => name === names[0])!;
   }
 
-  /**
-   * Returns the first event of this type that the host reported after `sinceMs`, which is a time
-   * from `sharedNowMs`.
-   */
+  /** Returns the host's first event of this type after `sinceMs`, a time from `sharedNowMs`. */
   firstEvent({ name }: Host, sinceMs: number, type: EventTypeJson): ReportedEvent | undefined {
     return this.events.find(
       ({ host, event, latestMs }) => host === name && latestMs > sinceMs && event.type === type,
@@ -254,8 +253,8 @@ export class Hosts {
   }
 
   /**
-   * Returns the flags that every agent gets. The first three hosts are all seeds, so that an agent
-   * can still join while one of them is down.
+   * Returns the flags that every agent gets. The first three hosts are seeds, so that an agent can
+   * still join while one of them is down.
    */
   #flags(): string[] {
     const seeds = [1, 2, 3]

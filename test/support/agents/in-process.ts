@@ -33,7 +33,8 @@ export interface TestAgent {
 
 /**
  * Starts an agent, and stops it when the test ends. By default it's a dev agent named n1, with the
- * `lan` profile. A dev agent without seeds forms its own cluster, and we wait until it's quorate.
+ * `lan` profile. For a dev agent without seeds, we also wait until it has formed its own cluster
+ * and is quorate.
  */
 export async function startedAgent(options: Partial<AgentOptions> = {}): Promise<TestAgent> {
   const defaults = {
@@ -89,9 +90,9 @@ const { step: originalStep } = LeaseHolder.prototype;
 /**
  * Keeps the library from blocking the event loop to confirm a lease, until the test ends.
  *
- * After a stall, as on a busy machine, the library normally blocks until its agent has confirmed
- * the lease. An agent on the same event loop can't answer meanwhile, so the lock would be lost.
- * Tests of confirmations run the library in another process instead (library-program.ts).
+ * After a stall, the library normally blocks until its agent has confirmed the lease. Here the
+ * agent shares the event loop and couldn't answer, so the lock would be lost. To test
+ * confirmations, run the library in another process (library-program.ts).
  */
 function renewWithoutBlocking(): void {
   const spy = vi.spyOn(LeaseHolder.prototype, 'step');

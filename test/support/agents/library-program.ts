@@ -1,4 +1,4 @@
-// Runs a program that uses the library in a separate process.
+// Runs code that uses the library, in a process of its own.
 
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { bundleChild, outputOf, startProgram } from '../programs/child.ts';
