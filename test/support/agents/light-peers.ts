@@ -1,14 +1,14 @@
 // Fakes a large fleet around a few real agents, because a thousand real ones don't fit on one
 // machine. A *light peer* is a gossip-only member that lives in this process. It has its own UDP
 // socket, and uses the real wire format and encryption. src/membership/membership.ts explains the
-// protocol and its terms, such as digest, delta and news.
+// protocol.
 //
 // Light peers answer the agents, and announce their own changes. They never push or probe, and they
 // don't pass on one agent's heartbeats to another. So an agent among them receives less traffic
 // than in a real fleet, and gets less help with detecting dead members.
 //
-// In a roll call (roll-call.ts), where members pool what they know about who is alive, the agent
-// gets more help than usual. Real members learn step by step, but a light peer knows at once.
+// Roll calls (roll-call.ts), in which members pool who is alive, are an exception. Real members
+// find that out step by step, but a light peer knows at once.
 
 import { randomInt } from 'node:crypto';
 import { SYSTEM_RANDOM } from '../../../src/agent/state/identity.ts';
@@ -41,15 +41,14 @@ import { type Envelope, FEATURE_LEVEL } from '../../../src/quorum/index.ts';
 import { until } from '../until.ts';
 
 /**
- * Once a peer has been silent for this long, the others report it as *doubted*, which asks the
+ * The other peers report a peer as *doubted* once it has been silent for this long. That asks the
  * agents to probe it. A real fleet would take about as long.
  */
 const DOUBT_AFTER_MS = 3000;
-/** The timeout for `introduceTo`. */
 const INTRODUCTION_MS_MAX = 60_000;
 /**
- * How many copies of each announcement we send to an agent. In a real fleet, an agent would receive
- * the same news about this many times.
+ * How many times we send each announcement to an agent. In a real fleet, gossip would deliver it
+ * about this often.
  */
 const NEWS_COPIES = 3;
 
@@ -61,7 +60,7 @@ export interface LightPeerOptions {
   /** The UDP port to listen on. Default: any free port. */
   readonly port?: number;
   readonly zone?: string;
-  /** The peer's tags, which have to fit in one datagram because light peers don't speak TCP. */
+  /** The peer's tags. They must fit in one datagram, because light peers don't speak TCP. */
   readonly tags?: Readonly<Record<string, string>>;
 }
 
@@ -74,7 +73,7 @@ export interface LightPeersOptions {
   readonly peer?: (index: number) => LightPeerOptions;
 }
 
-/** A group of light peers. Methods select peers by index, in the order in which they were added. */
+/** A group of light peers. A peer's index is its position in the order of creation. */
 export class LightPeers {
   readonly #peers: Peer[] = [];
   readonly #byIncarnation = new Map<string, Peer>();
@@ -110,7 +109,7 @@ export class LightPeers {
   }
 
   /**
-   * Greets the agents at these addresses from one peer, until each of them has probed a peer. The
+   * Sends `hello` to the agents at these addresses until each has pushed to or probed a peer. The
    * agents then fetch the other peers on their own.
    */
   async introduceTo(agents: readonly string[]): Promise<void> {
@@ -229,7 +228,7 @@ export class LightPeers {
     }
   }
 
-  /** Returns the checksum of each bucket of peers, as in src/membership/list/checksums.ts. */
+  /** Returns each bucket's checksum (see membership/list/checksums.ts), without doubted peers. */
   #checksums(): Uint32Array {
     const sums = new Uint32Array(LIST_LIMITS.buckets);
     for (const { self, isDoubted } of this.#peers) {
@@ -241,7 +240,7 @@ export class LightPeers {
 
   /**
    * Returns the peers in the buckets whose checksums differ from `theirs`. Like a real agent, we
-   * start at a random bucket, and return only as many as fit in four digests.
+   * start at a random bucket, and stop after four messages' worth.
    */
   #differingFrom(theirs: readonly number[]): Peer[] {
     const ours = this.#checksums();
@@ -255,9 +254,9 @@ export class LightPeers {
   }
 
   /**
-   * Returns whether a real fleet would count the member `id` as present in a roll call that began
-   * `ageMs` ago. A light peer is present unless it's silent. An agent is present if we have heard
-   * from it since the roll call began.
+   * Returns whether the member `id` is present in a roll call that began `ageMs` ago. A light peer
+   * is present unless it's silent. An agent is present if we have heard from it since the roll call
+   * began.
    */
   #isPresent(id: ShortId, ageMs: number): boolean {
     const peer = this.#byShortId.get(id);
@@ -290,8 +289,8 @@ class Peer {
     this.socket = socket;
     const udpOnly: Transport = {
       send: (to, bytes) => socket.send(to, bytes),
-      // A silenced peer must not reply at all, so we drop packets before they reach the encrypted
-      // transport, which would automatically answer any packet that might be a replay.
+      // The encrypted transport automatically answers any packet that might be a replay. A silenced
+      // peer must not reply at all, so we drop its packets before they get there.
       listen: (receiver) =>
         socket.listen((from, bytes) => {
           if (this.silentSince === null && !isIgnored(from)) receiver.datagram(from, bytes);
@@ -314,7 +313,7 @@ class Peer {
     return this.silentSince !== null && now() - this.silentSince > DOUBT_AFTER_MS;
   }
 
-  /** Returns this peer's entry for a digest. A silent peer's counter stays where it stopped. */
+  /** Returns this peer's heartbeat entry. A silent peer's counter stays where it stopped. */
   entry(): DigestEntry {
     const { incarnation, load, values } = this.self;
     const heardAt = this.silentSince ?? now();
@@ -330,7 +329,7 @@ class Peer {
     };
   }
 
-  /** Returns everything that an agent needs to list this peer, including all its values. */
+  /** Returns everything that an agent needs to list this peer, including its tags. */
   delta(): MemberDelta {
     const { id, info, clusterHash, values } = this.self;
     return {
@@ -368,7 +367,7 @@ class Peer {
     });
   }
 
-  /** Sends the deltas, splitting them in halves until each part fits in a datagram. */
+  /** Sends the members' data, and halves the list until each part fits in a datagram. */
   sendDeltas(to: Address, members: readonly MemberDelta[], isNews = false): void {
     const packet = this.#encode({ kind: 'member-deltas', isNews, members });
     if (packet.length <= PACKET_BYTES_MAX) return this.#transport.send(to, packet);

@@ -12,14 +12,14 @@ import { applyEdit, type Edit } from '../source-copy.ts';
 export const OTHER_VERSION = '99.0.0';
 
 /**
- * Returns the edits that turn this source into an imaginary next version. The edits add fields and
- * a message, as CONTRIBUTING.md describes under "How to add a field". The new version raises its
- * cluster's feature level (R10) after `raiseAfterMs`, instead of after an hour.
+ * Returns the edits that turn this source into an imaginary next version. They add fields and a
+ * message (see "How to add a field" in CONTRIBUTING.md). The new version raises its cluster's
+ * feature level (R10 in quorum/RULES.md) after `raiseAfterMs` instead of an hour.
  */
 export function nextVersionEdits(raiseAfterMs: number): Edit[] {
   const wire = 'src/network/wire/messages.ts';
   return [
-    // Add a fact about each member.
+    // Gossip each member's operating system, and show it in the API.
     insertAfter(
       'src/agent/start-agent.ts',
       'core.driver.start();',
@@ -31,8 +31,8 @@ export function nextVersionEdits(raiseAfterMs: number): Edit[] {
       "os: values.get('os') ?? null,",
     ),
     insertAfter('src/api/responses/views.ts', 'version: row.version,', 'os: row.os,'),
-    // Add a field to the heartbeat. It's a flag, because an `optional` field can only be sent along
-    // with all earlier optional fields, and the real code may leave one of those out.
+    // Add a flag to the heartbeat. An `optional` field wouldn't do: it can only be sent along with
+    // all earlier optional fields, and the real code may leave one out.
     { file: wire, find: '}),\n  ack:', replace: 'isAdded: flag }), ack:' },
     insertAfter('src/quorum/lease/heartbeats.ts', "kind: 'heartbeat',", 'isAdded: true,'),
     // Add a kind of message.
@@ -87,8 +87,8 @@ export async function buildOtherVersion(edits: readonly Edit[]): Promise<string>
           text = applyEdit(text, edit);
           pending.delete(edit);
         }
-        // Unlike the real build, this one doesn't embed files such as the manual. So each module
-        // keeps its original URL, and finds those files in the source tree.
+        // Unlike the real build, this one doesn't embed files such as the manual. Give each module
+        // its original URL, so that it finds those files in the source tree.
         const url = JSON.stringify(pathToFileURL(path).href);
         return { contents: text.replaceAll('import.meta.url', url), loader: 'ts' };
       }),

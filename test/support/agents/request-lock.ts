@@ -4,7 +4,7 @@ import { connect } from '../../../src/client/http-client.ts';
 import type { AgentProcess } from './fleet.ts';
 
 export interface RequestedLock {
-  /** Resolves with the value of `performance.now()` when the lock is granted. */
+  /** Resolves with the time of the grant, from `performance.now()`. */
   readonly granted: Promise<number>;
   /** Waits until the lock is granted, releases it, and disconnects. */
   release(): Promise<void>;
@@ -35,8 +35,7 @@ export function requestLock({ socketPath }: AgentProcess, name: string): Request
     };
     readLines().then(() => reject(new Error(`${name} was not granted`)), reject);
   });
-  // If the caller disconnects before the grant, the promise rejects. That must not count as an
-  // unhandled rejection.
+  // Disconnecting before the grant rejects the promise. Don't let that count as unhandled.
   granted.catch(() => {});
   const disconnect = (): void => closing.abort();
   const release = async (): Promise<void> => {

@@ -12,9 +12,9 @@ import { type Argv, command } from '../netlab/command.ts';
 
 const MOUNT_AND_HOLD = 'mount -t tmpfs -o size=8m disk /mnt && echo made && exec cat';
 /**
- * A script that makes the disk read-only. Remounting the tmpfs itself fails while files on it are
- * open for writing, so the script remounts a bind mount of it instead. Even that fails during a
- * write, so the script retries.
+ * A script that makes the disk read-only. The tmpfs itself can't be remounted while files on it are
+ * open for writing, so the script remounts a bind mount of it. Even that fails during a write, so
+ * it retries.
  */
 const MAKE_READ_ONLY =
   'mount --bind /mnt /mnt && for try in $(seq 100); do mount -o remount,bind,ro /mnt && exit; sleep 0.1; done; exit 1';
@@ -37,15 +37,14 @@ export class SmallDisk {
   }
 
   /**
-   * A command prefix that makes the disk visible to a command, and preserves its process id. The
-   * command gets its own copy of the mount namespace, so that `makeReadOnlyFor` affects no other
-   * command.
+   * Put this before a command to let it see the disk. The command keeps its process id. It gets its
+   * own copy of the mount namespace, so that `makeReadOnlyFor` affects no other command.
    */
   get commandPrefix(): Argv {
     return ['nsenter', '--target', String(this.#holder.pid), '--mount', 'unshare', '--mount'];
   }
 
-  /** Reads a file on the disk. `path` is the path that a process with `commandPrefix` would use. */
+  /** Reads a file on the disk. `path` includes the mount point, as in `/mnt/file`. */
   read(path: string): string {
     return readFileSync(`/proc/${this.#holder.pid}/root${path}`, 'utf8');
   }

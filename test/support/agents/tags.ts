@@ -32,7 +32,7 @@ export function tagSettings(
   };
 }
 
-/** Returns the tags of `member` in the agent's list, or undefined if it isn't listed. */
+/** Returns a member's tags as `agent` sees them, or undefined if the member isn't listed. */
 export async function tagsSeenBy(
   agent: TestAgent,
   member = agent.name,
@@ -40,7 +40,7 @@ export async function tagsSeenBy(
   return (await agent.api.members()).members.find(({ name }) => name === member)?.tags;
 }
 
-/** Waits until `agent` lists exactly these tags for `member`. */
+/** Waits until `agent` lists exactly these tags for the member. */
 export async function untilTags(
   agent: TestAgent,
   tags: MemberJson['tags'],

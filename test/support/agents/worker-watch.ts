@@ -1,11 +1,11 @@
 // Records when each worker starts and ends, so that tests can check that two holders of a lock
-// never overlap. A *worker* (children/worker.pl) is a dummy command for `quorate run`, which
-// connects to our socket when it starts. It only counts as ended once its process is gone. All
-// times are on the shared clock of programs/shared-clock.ts.
+// never overlap. A *worker* (children/worker.pl) is a dummy command for `quorate run`. It connects
+// to our socket when it starts, and counts as ended once its process is gone. All times are on the
+// clock of programs/shared-clock.ts.
 //
-// If we noticed an end late, it would look like an overlap with the next holder. The caller's event
-// loop can be blocked for seconds, as when `npm run nemesis` checks the history of a long run. So a
-// separate thread listens to the workers (children/worker-listener.ts).
+// A separate thread listens to the workers (children/worker-listener.ts), because the caller's
+// event loop can be blocked for seconds. If we noticed an end that late, it would look like an
+// overlap with the next holder.
 
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ export interface Lifetime {
   /** The fencing token that the worker got in QUORATE_TOKEN, or null if it got none. */
   readonly token: string | null;
   readonly startedAtMs: number;
-  /** When the process was gone, or null while it's still running. */
+  /** When we saw that the process was gone, or null while it's running. */
   endedAtMs: number | null;
 }
 

@@ -17,7 +17,7 @@ if (mode === 'die') {
   log.logger.error({ reason: 'what ran here does not end' }, 'fence-failed');
   process.kill(process.pid, 'SIGKILL');
 }
-// Log about four times as much as the log can buffer. Long lines get there with little CPU time.
+// Log about four times what the log can buffer. Long lines do that with little CPU time.
 const logged = 2000;
 for (let i = 0; i < logged; i++) log.logger.info({ i }, 'x'.repeat(2000));
 let turns = 0;

@@ -1,13 +1,13 @@
 // A long-lived program for test/soak/leaks.test.ts. For each HTTP request on port 8080, it uses the
-// library's locks, tags, streams and status. Its locks and tags get new names each time, so that
-// anything that is kept per name shows up as a leak.
+// library's locks, tags, streams and status. Locks and tags get new names each time, so any memory
+// that is kept per name shows up as a leak.
 
 import { createServer } from 'node:http';
 import { connect } from '../../../src/library/index.ts';
 
 /**
- * How many locks each request takes. That's enough for the test's warm-up requests to fill the
- * agent's bounded history of locks, whose growth would otherwise look like a leak.
+ * How many locks each HTTP request takes. The test's warm-up must take enough to fill the agent's
+ * lock history, or the growing history would look like a leak.
  */
 const LOCK_COUNT = 25;
 

@@ -2,9 +2,9 @@
 //
 // Usage: fenced-sender CGROUP
 //
-// The program moves itself into the fenced cgroup, renews a pretend lease a few times, and then
-// sends packets while the lease runs out. It prints when the first packet was dropped and when the
-// last one was sent, in milliseconds relative to the end of the lease.
+// The program moves itself into CGROUP, renews a pretend lease a few times, and then sends packets
+// while the lease runs out. It prints the times of the first dropped packet and of the last one
+// that got out, in milliseconds relative to the end of the lease.
 
 import { createSocket } from 'node:dgram';
 import { writeFileSync } from 'node:fs';
@@ -17,9 +17,9 @@ const cgroup = process.argv[2]!;
 // Keep the event loop alive, because the fence doesn't.
 setInterval(() => {}, 1000);
 
-// This call and the pause would expose a fence that relied on /proc/uptime. One test freezes the
-// uptime, but `bootMs` keeps counting from its first call, and so gets ahead of the uptime. A fence
-// that mixed up the two clocks would set its deadlines too late by that difference.
+// One test freezes /proc/uptime. `bootMs` keeps counting from its first call, so this call and the
+// pause put it ahead of the uptime. A fence that mixed up the two clocks would then set its
+// deadlines too late, and fail the test.
 bootMs();
 await sleep(100);
 

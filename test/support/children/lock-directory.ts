@@ -1,5 +1,5 @@
-// Tries to lock each state directory that the parent process sends us, after releasing the previous
-// one. Replies with `won`, or with the error's code.
+// For each message from the parent process, releases the previous lock and tries to lock the state
+// directory that the message names. Replies with `won` or the error's code.
 
 import { acquireLock, type StateLock } from '../../../src/agent/state/directory-lock.ts';
 import { OperationalError } from '../../../src/base/errors.ts';

@@ -1,5 +1,4 @@
-// Schedules a job for every other second. Whenever the job runs in this process, it prints the time
-// for which that run was scheduled.
+// Schedules a job for every other second. Each run in this process prints its scheduled time.
 
 import { connect } from '../../../src/library/index.ts';
 

@@ -30,8 +30,8 @@ function listenTo(socket: Socket): void {
 }
 
 /**
- * Reports the end of a worker whose connection has closed. The kernel only closes a dying process's
- * sockets once it can run no more code, but to be safe, we also wait for the process to disappear.
+ * Reports the end of a worker whose connection has closed. By then, a dying process can run no more
+ * code. To be safe, we still wait for it to disappear.
  */
 async function reportEnd(index: number, pid: number): Promise<void> {
   while (isAlive(pid)) await nextTurn();

@@ -1,7 +1,7 @@
-// Generates random protocol messages for property tests. A name that starts with `some`, such as
-// `someBallot`, stands for a fast-check *arbitrary*, which is a generator of random values. The
-// file builds up from single fields to the cluster state, then to whole messages
-// (`messagesByKind`), and finally to *envelopes*, which add the sender's header to a message.
+// Generates random protocol messages for property tests. A name such as `someBallot` stands for a
+// fast-check *arbitrary*, a generator of random values. The file builds up from single fields to
+// the cluster state, messages (`messagesByKind`) and *envelopes*, which add the sender's header to
+// a message.
 //
 // Ids, names and addresses come from small pools, because many bugs only show when two of them are
 // equal. Numbers are often at their limits, and strings go beyond ASCII.
@@ -151,8 +151,7 @@ export const someBallot: fc.Arbitrary<Ballot> = record({
 });
 const someVoter: fc.Arbitrary<Voter> = record({ id: someNodeId, name: someName });
 const someEnd = fc.constantFrom(...ENDS);
-// The objects named `…Fields` aren't arbitraries themselves. Each holds the arbitraries for a group
-// of fields, and is passed to `record`, often along with further fields.
+// Each `…Fields` object holds the arbitraries for a group of fields, to be passed to `record`.
 const openedSessionFields = {
   id: someNodeId,
   incarnation: someIncarnation,
@@ -174,7 +173,7 @@ const entryFields = {
   sinceS: safeInteger,
   untilS: safeInteger,
 };
-/** The fields of a cluster state entry whose value is as long as the `drained` namespace allows. */
+/** The fields of a cluster state entry with the longest value that `drained` allows. */
 const longEntryFields = {
   ...entryFields,
   namespace: fc.constant('drained' as const),
@@ -199,7 +198,7 @@ export const someFailoverDelayChange: fc.Arbitrary<Change['failoverDelay']> = fc
   ),
 );
 
-/** Generates the failover delay of a cluster state whose version is `versionMax`. */
+/** Generates a failover delay that was set no later than `stateVersion`. */
 function someFailoverDelay(versionMax: number): fc.Arbitrary<ClusterState['failoverDelay']> {
   return record({
     ...failoverDelayFields,
@@ -548,7 +547,7 @@ export const messagesByKind: {
 
 const someMessage: fc.Arbitrary<Message> = fc.oneof(...Object.values(messagesByKind));
 
-/** Generates envelopes with random headers around the messages that `message` generates. */
+/** Wraps the generated messages in envelopes with random headers. */
 export function envelopeOf(message: fc.Arbitrary<Message>): fc.Arbitrary<Envelope> {
   return record({
     clusterHash: uint32,

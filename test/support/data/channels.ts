@@ -1,5 +1,5 @@
-// Lists the channels of all layers. A *channel* is one kind of JSON request between agents, with
-// its answer (see src/agent/peers/channels.ts). If a channel is missing here, the type check fails.
+// Lists every *channel*: a kind of JSON request between agents, with its answer (see
+// src/agent/peers/channels.ts). If one is missing here, the type check fails.
 
 import {
   KEYS_CHANNEL,

@@ -28,7 +28,7 @@ export function clusterStateOfVoters(
   return { ...genesis(ordinals.map(voterOf), 'lan', 7), ...overrides };
 }
 
-/** Returns a change to the cluster state that does nothing except what `part` specifies. */
+/** Returns a change to the cluster state that does only what `fields` specifies. */
 export function changeOf(fields: Partial<Change>): Change {
   return { ...NO_CHANGE, ...fields };
 }
@@ -45,15 +45,12 @@ export function sessionFor(ordinal: number, overrides: Partial<Session> = {}): S
   };
 }
 
-/** Returns the assignment of the leader lock that makes the host `id` the leader. */
+/** Returns the lock assignment that makes the host `id` the leader. */
 export function leaderAssignmentOf(id: NodeId, token: number): Assignment {
   return { lock: LEADER_LOCK, slot: 1, slots: 1, request: LEADER_REQUEST, id, token };
 }
 
-/**
- * Returns a Paxos ballot of this host. `processNumber` tells apart the processes of a host that has
- * restarted.
- */
+/** Returns a Paxos ballot of this host. Pass another `processNumber` if it has restarted. */
 export function ballotOf(round: number, ordinal = 0, sequence = 1, processNumber = 1): Ballot {
   return {
     round,

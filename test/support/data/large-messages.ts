@@ -31,8 +31,8 @@ export function pushWithCounters(count: number): Envelope {
 }
 
 /**
- * Returns a *welcome*, which is the answer to a host that joins. Its cluster state has the sessions
- * of `count` hosts, of which up to seven are voters.
+ * Returns a *welcome*, the answer to a host that joins. Its cluster state has `count` hosts, each
+ * with a session. Up to seven of them are voters.
  */
 export function welcomeWithSessions(count: number): Envelope {
   const random = new Random(2);

@@ -13,8 +13,8 @@ export function addressOf(ordinal: number): Address {
 }
 
 /**
- * Returns an incarnation, which identifies one process of a member. A real one is a hash, whereas
- * this one is easy to read. Pass another `processNumber` for a member that has restarted.
+ * Returns an incarnation, which identifies one process of a member. Real ones are hashes, but this
+ * one is easy to read. Pass another `processNumber` for a member that has restarted.
  */
 export function plainIncarnation(ordinal: number, processNumber = 1): Incarnation {
   return { lo: (ordinal + 1) * 1000 + processNumber, hi: (ordinal + 1) * 7 + processNumber };

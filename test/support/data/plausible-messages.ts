@@ -1,9 +1,8 @@
 // Generates plausible messages about the cluster state, for fuzz tests.
 //
-// An agent rejects most messages from arbitraries.ts at its first checks, because their versions
-// and ballots match nothing that it knows. The messages here use only a few ids, sessions, versions
-// and ballots. They often match each other and the agent's state, and so reach the code behind
-// those checks.
+// An agent rejects most messages from arbitraries.ts at its first checks, because it doesn't know
+// their versions and ballots. Here we use only a few ids, sessions, versions and ballots. Our
+// messages therefore often match each other and the agent's state, and get past those checks.
 
 import * as fc from 'fast-check';
 import {
@@ -25,8 +24,8 @@ import { infoOf } from './members.ts';
 type Kind = Message['kind'];
 
 /**
- * Generates messages about the hosts in `ids`. Those of the kind `welcome` carry `clusterState`,
- * but with a random small version.
+ * Generates messages about the hosts in `ids`. A `welcome` carries `clusterState`, with a random
+ * small version.
  */
 export function plausibleMessages(
   ids: readonly NodeId[],
@@ -152,9 +151,8 @@ export function plausibleChanges(
 }
 
 /**
- * Generates envelopes of the cluster `clusterHash` around the given messages. The sender is random,
- * except in a `hello` message, where it is the incarnation that follows from the message's id and
- * nonce.
+ * Wraps the generated messages in envelopes of the cluster `clusterHash`. The sender is random,
+ * except that a `hello` gets the sender that matches its id and nonce.
  */
 export function envelopesOf(
   message: fc.Arbitrary<Message>,

@@ -20,8 +20,8 @@ export interface ServedApi<Agent extends MonitorHandle = MonitorHandle> {
   readonly path: string;
   readonly client: Client;
   /**
-   * Sends a request such as `GET /v1/status`, and returns the fields of the response's body, with
-   * the HTTP status as `status`. Fails the test if an error response is malformed.
+   * Sends a request such as `GET /v1/status`. Returns the response's JSON fields, plus the HTTP
+   * status as `status`. Fails the test if an error response is malformed.
    */
   requestJson(request: string, body?: unknown): Promise<Record<string, unknown>>;
   /**
@@ -58,8 +58,8 @@ export async function serve<Agent extends MonitorHandle>(
 }
 
 /**
- * Checks that an error's body has the response's status, a `type` that matches its `code`, and no
- * empty title, detail or hint.
+ * Checks an error's body: `status` matches the response, `type` matches `code`, and the title,
+ * detail and hint aren't empty.
  */
 function expectWellFormedError(errorBody: ApiErrorBody, status: number): void {
   expect(errorBody).toMatchObject({ status, type: `urn:quorate:problem:${errorBody.code}` });

@@ -1,12 +1,12 @@
 // Runs quorate's command lines inside the test process, and captures their output.
 //
-// A command that needs an agent talks to a *fake API*, an HTTP server on a Unix socket that gives
-// whatever answer the test chooses. Most tests only need `runWithAnswer`, which starts the server
-// and runs the command:
+// A command that needs an agent talks to a *fake API*: an HTTP server on a Unix socket, whose
+// answers the test chooses. Most tests only need `runWithAnswer`, which starts the server and runs
+// the command:
 //
 //   const { code, out } = await runWithAnswer('members', membersJson());
 //
-// The functions named `…Json` at the end of the file build typical API documents to answer with.
+// The `…Json` functions at the end of the file build typical API responses.
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { join } from 'node:path';
@@ -119,8 +119,8 @@ export interface FakeApi {
 }
 
 /**
- * Starts a fake API that lasts until the test ends. `answer` is either a handler or a document to
- * return for every request.
+ * Starts a fake API that lasts until the test ends. `answer` is either a handler or the JSON body
+ * for every response.
  */
 export async function fakeApi(
   answer: Answer | object,
@@ -155,9 +155,9 @@ function toHandler(answer: unknown): Answer {
 }
 
 /**
- * Returns a handler that picks one of `answers` for each request. It takes the first whose key is
- * the request's method or a prefix of its path, and replies with 404 if there is none. Each answer
- * is a handler or a document.
+ * Returns a handler that picks one of `answers` for each request. A key is an HTTP method or a path
+ * prefix, and a value is a handler or a JSON body. The first matching key wins. If none matches,
+ * the reply is 404.
  */
 export function routes(answers: Readonly<Record<string, unknown>>): Answer {
   return (request, response, body) => {
@@ -186,8 +186,8 @@ export function eventStream(events: readonly object[]): Answer {
 }
 
 /**
- * Runs one command line against a fake API that gives this answer. Returns the command's result,
- * along with the requests that it sent (`asked`).
+ * Runs one command line against a fake API that gives this answer. Returns the command's result and
+ * the requests that it sent (`asked`).
  */
 export async function runWithAnswer(
   line: string,
@@ -211,9 +211,7 @@ export function replyJson(response: ServerResponse, document: unknown, status = 
   response.end(text);
 }
 
-/**
- * Returns a member as the API shows it. By default, it is n1, the agent's own host, and is alive.
- */
+/** Returns a member as the API shows it. The default is n1, the agent's own host, and alive. */
 export function memberJson(overrides: Partial<MemberJson> = {}): MemberJson {
   const member = memberView('n1', { address: address('10.0.0.1:7946'), rttMs: null, zone: '' });
   return { ...memberOf(member, agent), ...overrides };
@@ -241,8 +239,8 @@ export function statusJson(overrides: Partial<StatusJson> = {}): StatusJson {
 }
 
 /**
- * Returns a handler that serves what `quorate status` reads: an overview, which is healthy by
- * default, and an empty list of locks. For any other path, it replies with `status`.
+ * Returns a handler for the requests of `quorate status`. It serves an overview, healthy by
+ * default, and an empty list of locks. Any other path gets the `status` argument.
  */
 export function clusterAnswer(
   status: StatusJson,

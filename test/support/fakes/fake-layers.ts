@@ -11,9 +11,9 @@ import { OwnServices } from '../../../src/services/agent/own-services.ts';
 import { createApiCallbacks } from '../../../src/services/agent/services-layer.ts';
 
 /**
- * Returns the layers' fields of the handle. `jobs` and `services` are instances of the real
- * classes, whereas the other hosts' service reports, the connection tests and the metrics are
- * stubs. Only `services` and `reports` are read from `overrides`.
+ * Returns the layers' fields of the handle. `jobs` and `services` are the real classes. Other
+ * hosts' service reports, connection tests and metrics are stubs. Only `services` and `reports` are
+ * read from `overrides`.
  */
 export function fakeLayers(
   context: Omit<PeriodicJobsDependencies, 'compareClock' | 'isReleasingJob'>,

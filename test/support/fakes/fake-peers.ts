@@ -1,9 +1,7 @@
-// A fake cluster for testing the components of an agent that talk to their counterparts on other
-// hosts. No protocol runs: the test sets the member list, and messages and gossiped values arrive
-// instantly.
+// A fake cluster for testing agent components that talk to other hosts. No protocol runs: the test
+// sets the member list, and messages and gossiped values arrive instantly.
 //
-// To run a component on one of the hosts, give it whichever of that host's `viewOf`, `commandOf`
-// and `messagesOf` it needs.
+// To run a component on a host, build its dependencies with `viewOf`, `commandOf` and `messagesOf`.
 
 import type { AgentContext } from '../../../src/agent/context.ts';
 import { PeerMessages } from '../../../src/agent/peers/peer-messages.ts';
@@ -20,11 +18,11 @@ export class FakePeers {
   readonly time = new ManualTime();
   /** The member list, which all hosts share. */
   members: readonly MemberView[];
-  /** The names of the hosts that are unreachable. Requests from and to them time out at once. */
+  /** The names of the unreachable hosts. Requests from and to them time out at once. */
   readonly unreachable = new Set<string>();
   /** The names of the hosts whose views report that they aren't quorate. */
   readonly fenced = new Set<string>();
-  /** The name of the recipient of each request so far, including the requests that failed. */
+  /** The recipient's name for each request so far, including failed ones. */
   readonly requestRecipients: string[] = [];
   /** The request handlers, keyed by host name and channel, such as `n1 keys`. */
   readonly #responders = new Map<string, OnRequest>();
@@ -38,8 +36,8 @@ export class FakePeers {
   }
 
   /**
-   * Changes fields of a member. A new `state` also sets `isReachable`, `hasSession` and `isOverdue`
-   * to match it, unless `change` sets them too.
+   * Changes fields of a member. A new `state` also updates `isReachable`, `hasSession` and
+   * `isOverdue`, unless `fields` sets them.
    */
   change(name: string, change: Partial<MemberView>): void {
     const { isReachable, hasSession, isOverdue } = memberView(name, change);
@@ -50,9 +48,9 @@ export class FakePeers {
   }
 
   /**
-   * Returns the function through which this host sends commands to its agent. It only supports
-   * `set-values`, which updates the host's gossiped values. It throws for any other command, and
-   * for values that exceed the limits.
+   * Returns a fake of `AgentContext.command` for this host. It supports only `set-values`, which
+   * updates the host's gossiped values. Any other command throws, and so do values that exceed the
+   * limits.
    */
   commandOf(name: string): AgentContext['command'] {
     return (command, done) => {
@@ -67,8 +65,8 @@ export class FakePeers {
   }
 
   /**
-   * Returns this host's view of the cluster, in which every member is a voter. Its `counts` reports
-   * every member as alive, whatever the member's state.
+   * Returns this host's view of the cluster, in which every member is a voter. `counts()` counts
+   * every member as alive, whatever its state.
    */
   viewOf(name: string, overrides: Partial<NodeView> = {}): NodeView {
     const { id, sessionNumber, address } = this.member(name);
@@ -102,8 +100,8 @@ export class FakePeers {
   }
 
   /**
-   * Returns the `PeerMessages` for a new agent on this host. Where a real agent would log that it
-   * has dropped an unreadable message, this one throws, so that the test fails.
+   * Creates a new `PeerMessages` for this host. An unreadable message throws and fails the test,
+   * whereas a real agent would only log it.
    */
   messagesOf(name: string): PeerMessages {
     return new PeerMessages({

@@ -6,9 +6,9 @@ import { onTestFinished, vi } from 'vitest';
 import { scratchDirectory } from '../temporary.ts';
 
 /**
- * The output of `systemctl show` for a unit that runs as the same user as the tests. quorate can
- * then run the service's checks without switching users. We describe the user as dynamic, because
- * that works even if the tests' user isn't in /etc/passwd.
+ * The output of `systemctl show` for a unit that runs as the tests' user, so that quorate can run
+ * its checks without switching users. `DynamicUser` makes this work even if the user isn't in
+ * /etc/passwd.
  */
 export const OWN_ACCOUNT = `DynamicUser=yes\nUID=${process.getuid?.()}\nGID=${process.getgid?.()}`;
 

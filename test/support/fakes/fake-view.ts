@@ -1,5 +1,5 @@
-// Builds fake views from plain values that a test chooses. A *view* (`NodeView`) is the read-only
-// interface through which the protocol core shows its members, lease and locks to the layers above.
+// Builds fake views for tests. A *view* (`NodeView`) is the read-only interface to an agent's
+// members, lease and locks.
 //
 // `fakeView` describes an agent that has no lease yet. For a quorate agent, pass it
 // `leasedView(heldLease())` as its overrides.
@@ -43,8 +43,8 @@ export const NO_DIAGNOSIS: Diagnosis = {
 };
 
 /**
- * Returns a member, which is alive by default. Its id and address are derived from its name, and
- * flags such as `isReachable` from its state. The member named n1 is the agent itself.
+ * Returns a member, alive by default. Its name determines its id and address, and its state
+ * determines flags such as `isReachable`. The member named n1 is the agent itself.
  */
 export function memberView(name: string, overrides: Partial<MemberView> = {}): MemberView {
   const nameHash = [...name].reduce((sum, char) => (sum * 31 + char.charCodeAt(0)) % 0xffffffff, 7);
@@ -100,9 +100,7 @@ export function holderView(name: string, overrides: Partial<Holder> = {}): Holde
   return { id, name, address, isSelf, slot: 1, token: 5, since: asMonotonic(0), ...overrides };
 }
 
-/**
- * Returns the view of an agent named n1 that is still joining, unless `overrides` says otherwise.
- */
+/** Returns an agent's view. By default, the agent is named n1 and is still joining. */
 export function fakeView(
   members: readonly MemberView[] = [memberView('n1'), memberView('n2')],
   overrides: Partial<NodeView> = {},
@@ -128,8 +126,7 @@ export function fakeView(
     selection(matches, now) {
       return this.members(now, undefined, matches);
     },
-    // The real view keeps measurements such as phi out of the rows of its member list, and computes
-    // them on demand. Our rows are complete `MemberView`s, which already contain them.
+    // The real view computes measurements such as phi on demand. Our rows already contain them.
     measure: (row) => row as MemberView,
     quorumMembers(now) {
       return (this.members(now) as MemberView[]).filter(
@@ -172,7 +169,7 @@ function hexId(number: number): NodeId {
 
 /** The state behind a `leasedView`. A test changes these fields to renew or end the lease. */
 export interface FakeLease {
-  /** How long the lease still lasts, or 0 if the agent isn't quorate. It doesn't count down. */
+  /** The time left on the lease, or 0 if the agent isn't quorate. It doesn't count down. */
   remainingMs: number;
   sessionNumber: number;
   state: AgentStateJson;
@@ -220,7 +217,7 @@ export function leasedView(lease: FakeLease): Partial<NodeView> {
   };
 }
 
-/** Returns the lease of an agent that is quorate and is the leader, unless overridden. */
+/** Returns a lease. By default, the agent is quorate and is the leader. */
 export function heldLease(overrides: Partial<FakeLease> = {}): FakeLease {
   return {
     remainingMs: 2710.7,

@@ -11,8 +11,8 @@ import { SECTOR_BYTES } from '../../../src/agent/state/state-log.ts';
 import type { FileCalls, OpenFile } from '../../../src/agent/state/store.ts';
 
 /**
- * How a call fails. It either throws this error code or, for `stop`, never returns, as if the
- * machine had crashed.
+ * How a call fails. An error code is thrown. With `stop`, the call never returns, as if the machine
+ * had crashed.
  */
 export type DiskFault = 'stop' | 'EIO' | 'ENOSPC' | 'EROFS' | 'EACCES';
 
@@ -37,7 +37,7 @@ export class FragileDisk implements FileCalls {
   #directory = new Map<string, Inode>();
   /** Each version of the directory since its last sync. A crash could leave any of them. */
   #possibleDirectories: Map<string, Inode>[];
-  /** The promise that `hang` makes calls wait for, or null before the first hang. */
+  /** Resolves when the latest `hang` ends. It is null before the first hang. */
   #hangEnded: Promise<void> | null = null;
 
   /** `files` maps the names of the initial files to their contents, which count as synced. */
@@ -48,16 +48,17 @@ export class FragileDisk implements FileCalls {
     this.#possibleDirectories = [new Map(this.#directory)];
   }
 
-  /** Lets `callsBefore` more calls succeed, and makes the next one fail or hang. */
+  /** Lets `callsBefore` more calls succeed, and then applies `fault` to a single call. */
   inject(fault: DiskFault, callsBefore: number): void {
     this.#fault = fault;
     this.#faultAtCall = this.callCount + callsBefore;
   }
 
   /**
-   * Opens a file in one of the three ways that the store uses. `r` opens the directory in order to
-   * sync it, and `r+` opens an existing file to overwrite parts of it. Any other flags create or
-   * truncate the file.
+   * Opens a file in one of the three ways that the store uses:
+   * - `r` opens the directory, to sync it.
+   * - `r+` opens an existing file, to overwrite parts of it.
+   * - Anything else creates or truncates the file.
    */
   async open(path: string, flags: string): Promise<OpenFile> {
     await this.#beginCall();
@@ -79,8 +80,8 @@ export class FragileDisk implements FileCalls {
         const write = (part: string): void => {
           inode.text = part;
           inode.possibleTexts.add(part);
-          // In our tests, only the store's reserve file is this large. That file merely occupies
-          // disk space, so we don't track its partial writes.
+          // In our tests, only the store's reserve file is this large. It is a placeholder for disk
+          // space, so its partial writes don't matter.
           if (part.length > 1_000_000) return;
           // A crash may leave only the start of the text, which we sample at a few lengths. It may
           // also leave a file of the right size that is full of zeros.
@@ -143,7 +144,7 @@ export class FragileDisk implements FileCalls {
     if (inode === undefined) throw noSuchFile();
     return {
       ...this.#syncOnlyHandle(() => markSynced(inode)),
-      // The store only calls this on its reserve file, which merely occupies disk space.
+      // The store only calls this on its reserve file, whose content doesn't matter.
       writeFile: () => this.#beginCall(),
       write: async (text, offset) => {
         const written = text.slice(0, this.writeBytesMax);
@@ -175,9 +176,9 @@ export class FragileDisk implements FileCalls {
   }
 
   /**
-   * Counts a file system call, waits while the disk hangs, and then applies the injected fault if
-   * this call is due for it. Just before the fault, `applyPartialEffect` does the part of the
-   * call's work that still succeeds, such as writing half of the text.
+   * Counts a file system call, waits while the disk hangs, and applies the injected fault if it is
+   * due. Just before the fault, `applyPartialEffect` does the work that still succeeds, such as
+   * writing half of the text.
    */
   async #beginCall(applyPartialEffect: () => void = () => {}): Promise<void> {
     const isFaultDue = this.callCount === this.#faultAtCall;
@@ -185,7 +186,6 @@ export class FragileDisk implements FileCalls {
     if (this.#hangEnded !== null) await this.#hangEnded;
     if (!isFaultDue) return;
     applyPartialEffect();
-    // With `stop`, the machine never returns from this call.
     if (this.#fault === 'stop') await new Promise(() => {});
     throw Object.assign(new Error('injected'), { code: this.#fault });
   }
@@ -196,15 +196,15 @@ function markSynced(inode: Inode): void {
 }
 
 /**
- * Returns the contents that `file` could have if a write of `text` at `offset` were interrupted.
- * Any subset of the write's sectors may have reached the disk.
+ * Returns what `content` could become if a write of `text` at `offset` were interrupted. Any subset
+ * of the write's sectors may have reached the disk.
  */
 export function tornWrites(file: string, text: string, offset: number): string[] {
   let outcomes = [file];
   for (let start = 0; start < text.length; start += SECTOR_BYTES) {
     const sector = text.slice(start, start + SECTOR_BYTES);
-    // Each piece of the write doubles the number of outcomes. To keep that number small, we treat
-    // the sectors of spaces that pad a record (see state-log.ts) as a single piece.
+    // Each piece doubles the number of outcomes. state-log.ts pads its records with spaces, so we
+    // save outcomes by treating all sectors of padding as one piece.
     const isPadding = /^ +$/.test(sector);
     const piece = isPadding ? text.slice(start) : sector;
     outcomes = outcomes.flatMap((outcome) => [outcome, overwrite(outcome, piece, offset + start)]);
@@ -213,7 +213,7 @@ export function tornWrites(file: string, text: string, offset: number): string[]
   return outcomes;
 }
 
-/** Returns the content of `file` after a complete write of `text` at `offset`. */
+/** Returns `content` after a complete write of `text` at `offset`. */
 export function overwrite(file: string, text: string, offset: number): string {
   return file.slice(0, offset) + text + file.slice(offset + text.length);
 }

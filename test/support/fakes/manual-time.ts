@@ -51,9 +51,7 @@ export class ManualTime {
     this.#monotonicMs = endMs;
   }
 
-  /**
-   * Simulates a suspend of the machine: `bootMs` advances, but no other clock, and no timer fires.
-   */
+  /** Simulates a suspend of the machine. Only `bootMs` advances, and no timer fires. */
   suspend(ms: number): void {
     this.#suspendedMs += ms;
   }
