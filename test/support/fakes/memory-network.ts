@@ -1,13 +1,12 @@
-// An in-memory network for the simulator and for unit tests. It carries datagrams, and TCP
-// *exchanges*, which consist of one request and its answer. Each agent opens a `MemoryTransport` on
-// the shared `MemoryNetwork`, and uses it in place of its sockets.
+// An in-memory network for the simulator and for unit tests. It carries datagrams and TCP
+// *exchanges* (one request and its answer). Each agent opens a `MemoryTransport` on the shared
+// `MemoryNetwork`, and uses it in place of its sockets.
 //
 // The network has no timers or randomness of its own. Its *policy* decides which packets are lost,
 // duplicated or delayed, and its *scheduler* runs each delivery when it is due.
 //
-// At most one open transport owns an address. Once that transport closes, datagrams to the address
-// are lost and exchanges are refused, unless another transport listens there by the time they
-// arrive.
+// A packet goes to the transport that listens at its address when it arrives. If there is none, a
+// datagram is lost and an exchange is refused.
 
 import type { ExchangeAnswer, Receiver, Transport } from '../../../src/network/transport/types.ts';
 import { type Address, assert } from '../../../src/quorum/index.ts';
@@ -29,17 +28,17 @@ export interface MemoryPolicy {
   exchange(from: Address, to: Address, leg: 'request' | 'answer'): number | null;
 }
 
-/** The size of a reusable buffer, which fits any real datagram. Longer packets get their own. */
+/** The size of a reusable buffer. Any real datagram fits, and a longer one gets its own array. */
 const BUFFER_BYTES = 2048;
 /** How many unused buffers we keep for reuse. */
 const FREE_BUFFERS_MAX = 4096;
 
 /**
- * The network's copy of a datagram in flight, which its duplicates share. After the last of them
- * has arrived, we reuse the copy for another datagram.
+ * A copy of a datagram in flight. Duplicates of the datagram share one copy. Once they have all
+ * arrived, we reuse its buffer.
  */
 interface DatagramCopy {
-  /** The reusable memory behind `bytes`. It is empty if the datagram was too long for it. */
+  /** The reusable memory behind `bytes`. It is empty for a datagram above BUFFER_BYTES. */
   readonly buffer: Uint8Array;
   bytes: Uint8Array;
   arrivalsLeft: number;
@@ -76,8 +75,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * Schedules the arrivals of a datagram, as the policy decides. This implements
-   * `MemoryTransport.send`, which tests should call instead.
+   * Schedules a datagram's arrivals, as the policy decides. Tests should call
+   * `MemoryTransport.send` instead.
    */
   send(from: Address, to: Address, bytes: Uint8Array): void {
     const delaysMs = this.#policy.datagram(from, to, bytes);
@@ -93,9 +92,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * Sends a request, and calls `done` once with the answer or the failure. If nobody listens at
-   * `to`, the connection is refused. This implements `MemoryTransport.exchange`, which tests should
-   * call instead.
+   * Sends a request, and calls `done` once with the answer or the failure. Tests should call
+   * `MemoryTransport.exchange` instead.
    */
   exchange(
     from: Address,

@@ -1,7 +1,7 @@
-// Sets up Docker or Podman on test machines (see index.ts). The machines have no internet access
-// and can't pull images, so we build the images from the machines' own files. One is the agent's
-// image. The other is a small Python server that stands in for Uptime Kuma, a web application that
-// keeps its data in SQLite.
+// Sets up Docker or Podman on test machines (see index.ts). The machines are offline, so we build
+// two images from their own files:
+// - the agent's image
+// - a small Python server that stands in for Uptime Kuma, a web application that uses SQLite
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,9 +19,11 @@ export const WITH_ENGINES: MachinesOptions = {
 export const IMAGE = 'louislam/uptime-kuma:2';
 
 /**
- * The stand-in for Uptime Kuma, an HTTP server on port 3001 with one database table. `/greeting`
- * returns the environment variable GREETING, and `/exit` ends the server. Every other path returns
- * the number of rows in the table, and `/count` inserts a row first.
+ * The stand-in for Uptime Kuma, an HTTP server on port 3001 with one database table.
+ * - `/greeting` returns the environment variable GREETING.
+ * - `/exit` ends the server.
+ * - `/count` inserts a row, and returns the number of rows.
+ * - Any other path only returns that number.
  */
 const SERVER_SCRIPT = `import http.server, os, signal, sqlite3, time
 # A clean stop takes a moment, so that a kill shows in the exit code.
@@ -73,9 +75,9 @@ export async function installEngine(
 }
 
 /**
- * Builds the image `quorate` on the machine, from the last stage of our Dockerfile. The base image
- * and the earlier stages would need the internet, so we assemble substitutes for them from the
- * machine's own programs and the installed package.
+ * Resets Docker on the machine, and builds the image `quorate` from our Dockerfile's last stage.
+ * The base image and the earlier stages need the internet, so we imitate them with the machine's
+ * own files.
  */
 export async function buildAgentImage(machines: Machines, machine: Machine): Promise<void> {
   const dockerfile = readFileSync(join(import.meta.dirname, '../../../Dockerfile'), 'utf8');

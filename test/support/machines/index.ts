@@ -13,16 +13,15 @@
 //   });
 //
 // A *machine* is a container: it shares the real kernel, but has its own namespaces, cgroup and
-// disk. prepare.sh builds the disk image and the package, disks.sh installs the package and holds
-// the disks, and boot.sh starts systemd on each machine.
+// disk. Disks live in memory, and survive a simulated power failure. Three scripts do the work:
+// - prepare.sh builds the disk image and the package, and caches them in .cache/machines. The first
+//   build takes about a minute. Each combination of `packages` gets its own image.
+// - disks.sh installs the package, and keeps the disks mounted until the machines are closed.
+// - boot.sh starts systemd on a machine.
 //
-// Machines can only reach each other: m1 is 10.77.0.1, m2 is 10.77.0.2, and so on. For network
-// faults other than `machine.isolate()`, see `machines.net`. Exchange files through
-// `machines.share`, which every machine mounts at /mnt/share. The package is at /mnt/quorate.deb.
-// Disks live in memory: they survive a simulated power failure, but not the end of the test.
-//
-// Several sets of machines can run at once. The first test builds the image in .cache/machines,
-// which takes about a minute. Each combination of `packages` gets its own image.
+// Machine m1 has the address 10.77.0.1, m2 has 10.77.0.2, and so on. The machines of a set can only
+// reach each other, so several sets can run at once. Each machine sees the directory
+// `machines.share` at /mnt/share, and the package at /mnt/quorate.deb.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -51,9 +50,9 @@ export interface MachinesOptions {
   /** Debian packages that are installed on all machines. */
   readonly packages?: readonly string[];
   /**
-   * If true, each disk starts as a copy of the real host without its services, and the machines use
-   * the host's Node. `suite` and `packages` are then ignored. No disk image has to be built, so
-   * this is fast enough for `npm test`.
+   * If true, each disk starts as a copy of the real host, minus its services, and the machines use
+   * the host's Node. This needs no disk image, so it is fast enough for `npm test`. `suite` and
+   * `packages` are ignored.
    */
   readonly areCopies?: boolean;
 }
@@ -109,8 +108,7 @@ export function describeMachines(
 /** Boots machines that last for one test. If the test fails, their logs are printed. */
 export async function newMachines(count: number, options?: MachinesOptions): Promise<Machines> {
   const machines = await Machines.open(count, options);
-  // We can't print the logs in `onTestFailed`, because that hook runs after this one has closed the
-  // machines.
+  // Print the logs here. `onTestFailed` would run too late, after the machines are closed.
   onTestFinished(async ({ task }) => {
     if (task.result?.state === 'fail') await machines.printLogs();
     await machines.close();
@@ -134,8 +132,8 @@ export function sharedMachines(count: number, options?: MachinesOptions): Machin
 export class Machines {
   readonly all: readonly Machine[];
   /**
-   * What `boot` has set up, or null before then. `holder` is the disks.sh process, which removes
-   * the machines and their disks when its input closes.
+   * What `boot` has set up, or null before then. `disksProcess` runs disks.sh. Closing its stdin
+   * makes it remove the machines and their disks.
    */
   #booted: (SharedResources & { readonly holder: ChildProcess }) | null = null;
 
@@ -150,7 +148,7 @@ export class Machines {
     return machines;
   }
 
-  /** The network between the machines. Machine m1 is its host 1, and so on. */
+  /** The network between the machines, for injecting faults. Machine m1 is its host 1. */
   get net(): Netlab {
     return this.#booted!.net;
   }
@@ -216,8 +214,8 @@ export class Machines {
   }
 
   /**
-   * Sets up a cluster of three or more machines, by giving each the same key and `join` list and
-   * starting its agent. Resolves once the cluster can tolerate a failure.
+   * Forms a cluster of three or more machines. Gives each the same key and `join` list, and starts
+   * its agent. Resolves once the cluster can tolerate a failure.
    */
   async createCluster(hosts = this.all): Promise<void> {
     const [first] = hosts as [Machine, ...Machine[]];
@@ -253,7 +251,7 @@ export class Machines {
 /** The resources that the machines of one set share. */
 interface SharedResources {
   readonly net: Netlab;
-  /** The cgroup directory below which each machine has a cgroup of its own. */
+  /** The parent directory of the machines' cgroups. */
   readonly cgroup: string;
   /** The root directory of the disk image. */
   readonly image: string;
@@ -300,7 +298,7 @@ export class Machine {
 
   /** Runs a shell command as root and returns its stdout. On failure, throws with all output. */
   async run(line: string): Promise<string> {
-    // Outside the machine's cgroup, the command would keep running while the machine is paused.
+    // Run the command in the machine's cgroup, so that `pause` freezes it too.
     const inShell = inCgroup(join(this.#cgroup, 'shell'));
     const [program, ...args] = [
       ...inShell,
@@ -355,7 +353,8 @@ export class Machine {
     const parent = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'], detached: true });
     const ended = once(parent, 'exit');
     await waitForFirstOutput(parent);
-    // `parent` has become `unshare --fork`. Its only child is boot.sh, which turns into systemd.
+    // The wrappers exec one another, so our process is now `unshare --fork`. Its only child is
+    // boot.sh, which execs systemd.
     this.#systemd = {
       pid: Number(readFileSync(`/proc/${parent.pid}/task/${parent.pid}/children`, 'utf8')),
       ended,
@@ -394,8 +393,8 @@ export class Machine {
   }
 
   /**
-   * Kills all of the machine's processes. Unlike in a power failure, its network stack lives on, so
-   * the kernel closes the processes' connections and the machine keeps its IP addresses.
+   * Kills all of the machine's processes. Unlike `powerOff`, this leaves its network stack up: the
+   * kernel closes open connections, and the IP addresses stay.
    */
   async kill(): Promise<void> {
     if (this.#systemd === null) return;
@@ -445,8 +444,8 @@ const BASH = [
 ];
 
 /**
- * Returns a command prefix that runs the command in this cgroup, which it creates if necessary. The
- * command keeps the pid of the process that we spawn.
+ * Returns a command prefix that runs a command in the cgroup `path`, creating it if necessary. The
+ * prefix uses exec, so the command keeps the spawned pid.
  */
 function inCgroup(path: string): Argv {
   return ['sh', '-ec', 'mkdir -p "$0"; echo $$ >"$0/cgroup.procs"; exec "$@"', path];

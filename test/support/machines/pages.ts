@@ -16,8 +16,8 @@ export async function writeFile(
 }
 
 /**
- * Copies an example file from the manual's page `topic` to `path` on the machine. The example is
- * the first code block that contains the comment `# PATH`.
+ * Copies an example file from the manual to `path` on the machine. It takes the first code block on
+ * the page `topic` that has the path in a comment, such as `# /etc/hosts`.
  */
 export function installExample(
   machine: Machine,

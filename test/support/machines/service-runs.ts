@@ -1,9 +1,9 @@
-// Records when services run on test machines, so that a test can check that a service never ran on
-// two machines at once, and can measure its downtime.
+// Records when services run on test machines. Tests use this to measure downtime, and to check that
+// a service never ran on two machines at once.
 //
 // The test gives each service the command `/mnt/share/record NAME`, which appends a timestamp to a
-// file every 10 ms. Each file describes one *run*, which lasts from a start of the service to its
-// end. We tell runs apart by their host name and by systemd's INVOCATION_ID. All machines share the
+// file every 10 ms. A *run* lasts from one start of the service until it stops. Each run has its
+// own file, named after the service, the host and systemd's INVOCATION_ID. All machines share the
 // real kernel's clock, so their timestamps are comparable.
 
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -18,8 +18,8 @@ exec 3<> <(:)
 while echo "$EPOCHREALTIME"; do read -rt 0.01 -u 3; done >>"/mnt/share/runs/$1 $HOSTNAME $INVOCATION_ID"
 `;
 /**
- * We consider a run ended once it has recorded nothing for this long. That is far more than 10 ms,
- * to allow for a busy machine.
+ * A run counts as ended after this long without a timestamp. That is far more than the script's
+ * 10 ms interval, to allow for a busy machine.
  */
 const ENDED_AFTER_SILENCE_MS = 1000;
 
@@ -66,7 +66,7 @@ export class ServiceRuns {
   }
 
   /**
-   * Returns the machine of the service's latest run, or null if that run has ended or none exists.
+   * Returns the machine of the service's latest run, or null if the service isn't running there.
    */
   holderOf(service: string): Machine | null {
     const last = this.of(service).at(-1);
@@ -75,8 +75,8 @@ export class ServiceRuns {
   }
 
   /**
-   * Waits until the service is running in a run that started after the Unix time `afterMs`, and
-   * returns that run's machine. Throws after 90 seconds.
+   * Waits for a live run that started after the Unix time `afterMs`, and returns its machine.
+   * Throws after 90 seconds.
    */
   async waitForStart(service: string, afterMs = 0): Promise<Machine> {
     const deadlineMs = performance.now() + 90_000;

@@ -36,8 +36,8 @@ export function command([program, ...args]: Argv, stdin = ''): Promise<string> {
 }
 
 /**
- * Runs a command synchronously, for use in exit handlers and to check whether a tool works. If the
- * command fails, this doesn't throw: `isSuccess` is false, and `problem` says why.
+ * Runs a command synchronously, as exit handlers must. It doesn't throw if the command fails:
+ * `isSuccess` is then false, and `problem` says why.
  */
 export function commandSync(
   [program, ...args]: Argv,

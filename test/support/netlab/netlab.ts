@@ -1,12 +1,13 @@
-// Simulates several hosts on one machine, and network faults between them. Each host of a *lab* is
-// a network namespace, plugged into a *switch*, which is a bridge in yet another namespace. Hosts
-// are numbered from 1, and tests start processes on them with `onHost`.
+// Simulates several hosts on one machine, and network faults between them. A *lab* is a set of
+// hosts and a *switch* that connects them. Each host is a network namespace, and the switch is a
+// bridge in a namespace of its own. Hosts are numbered from 1. Tests start processes on them with
+// `onHost`.
 //
-// Most faults are nftables rules on the switch (see rules.ts). Several faults can be active at
-// once. A method such as `split` or `throttle` injects one, and returns a function that lifts it.
+// A method such as `split` or `throttle` injects a fault, and returns a function that lifts it.
+// Several faults can be active at once. Most are nftables rules on the switch (see rules.ts).
 //
 // This needs root, but leaves the machine's own network alone. The name of each namespace includes
-// our process id, so that a later run can clean up if this process is killed.
+// our pid, so that a later run can clean up if this process is killed.
 
 import { randomBytes } from 'node:crypto';
 import { type Argv, command, commandSync } from './command.ts';
@@ -34,8 +35,8 @@ export interface Traffic {
 export type LiftFault = () => Promise<void>;
 
 /**
- * Returns the reason why a lab can't be created on this machine, or null if it can. It finds out by
- * creating a namespace and loading rules into it.
+ * Returns why a lab can't be created on this machine, or null if it can. To find out, it creates a
+ * trial namespace and loads rules into it.
  */
 export function netlabObstacle(): string | null {
   if (process.platform !== 'linux') {
@@ -98,17 +99,16 @@ export class Netlab {
   }
 
   /**
-   * Returns a command prefix that runs the command on this host. The command keeps the pid of the
-   * process that we spawn. We use `nsenter`, because `ip netns exec` would hide the cgroups that
-   * `quorate run` needs.
+   * Returns a command prefix that runs a command on this host, without changing its pid. We use
+   * `nsenter`, because `ip netns exec` would hide the cgroups that `quorate run` needs.
    */
   onHost(host: number): Argv {
     return ['nsenter', `--net=/run/netns/${this.#namespaceOf(host)}`];
   }
 
   /**
-   * Adds a container to this host: a namespace whose eth0 is connected to the host's new interface
-   * docker0. Returns a host number for the container, to pass to `onHost`.
+   * Adds a container to this host, and returns a host number for it, to pass to `onHost`. The
+   * container is a namespace. Its eth0 is connected to a new interface docker0 on the host.
    */
   async addContainer(host: number): Promise<number> {
     const container = this.hostCount + this.#containers.length + 1;
@@ -173,8 +173,8 @@ export class Netlab {
   }
 
   /**
-   * Limits the rate of traffic to this host. Up to a megabyte queues up in the switch, and arrives
-   * in a burst when the fault is lifted.
+   * Limits the rate of traffic to this host, replacing any earlier limit. The switch queues up to a
+   * megabyte, which arrives in a burst when the fault is lifted.
    */
   async throttle(host: number, bytesPerSecond: number): Promise<LiftFault> {
     // These are the arguments for tc's token bucket filter. To tc, `bps` means bytes per second.
@@ -201,7 +201,7 @@ export class Netlab {
   }
 
   /**
-   * Lifts all partitions and cut links, including the one-way ones. Faults from `disturb`,
+   * Lifts all partitions and cut links, including the one-way ones. Faults from `addNoise`,
    * `throttle` and `unplug` stay in place.
    */
   async heal(): Promise<void> {
@@ -241,8 +241,8 @@ export class Netlab {
   }
 
   /**
-   * Simulates a power failure. Kills the host's processes and gives it a fresh network stack,
-   * without any of its added addresses, rules or connections.
+   * Simulates a power failure. Kills the host's processes, and gives it a fresh network stack and
+   * switch port. Added addresses, rules and connections are lost.
    */
   async powerCycle(host: number): Promise<void> {
     // Unplug first, so that the dying connections can't send anything.
@@ -255,8 +255,8 @@ export class Netlab {
   async #build(): Promise<void> {
     const switchName = this.#switchName();
     await command(['ip', 'netns', 'add', switchName]);
-    // Spanning tree is off so that ports forward immediately. `addrgenmode none` leaves an
-    // interface without an IPv6 address, so that IPv6's own background traffic isn't counted.
+    // Turn spanning tree off, so that ports forward immediately. `addrgenmode none` gives an
+    // interface no IPv6 address, which avoids IPv6's background traffic.
     const bridge = [
       'link set lo up',
       'link add br0 type bridge stp_state 0 forward_delay 0',
@@ -367,8 +367,8 @@ function namePrefix(): string {
 }
 
 /**
- * Removes the labs that killed test runs have left behind. We recognize them by their names, which
- * contain the pid of a process that no longer exists.
+ * Removes the labs that killed test runs have left behind. A lab is abandoned if the pid in its
+ * name no longer exists.
  */
 async function removeAbandonedLabs(): Promise<void> {
   const names = (await command(['ip', 'netns', 'list']))
@@ -380,8 +380,8 @@ async function removeAbandonedLabs(): Promise<void> {
 }
 
 /**
- * Returns true if no process has this pid. Returns false for NaN, which the caller passes for a
- * namespace that doesn't belong to a lab.
+ * Returns true if no process has this pid. NaN stands for a namespace that isn't a lab's, and
+ * returns false.
  */
 function hasProcessEnded(pid: number): boolean {
   if (Number.isNaN(pid)) return false;

@@ -1,11 +1,12 @@
-// Generates the nftables scripts for a lab's switch (see netlab.ts). There is one table each for
-// dropping packets between hosts, for random faults, and for counting traffic. A script replaces
-// its whole table in a single transaction, so a partition is never half applied.
+// Generates the nftables scripts for the switch between simulated hosts (see netlab.ts). There are
+// three tables: for cut links, for random faults and for counting traffic. A script replaces its
+// whole table in one transaction, so a partition is never half applied.
 
 /**
- * What the switch drops. Dropping all Ethernet `frames` is like cutting the cable. A one-way fault
- * drops only IP `packets` and lets ARP through, because traffic in the opposite direction would
- * stop without ARP replies.
+ * What the switch drops.
+ * - `frames`: all Ethernet frames, as if the cable were cut.
+ * - `packets`: only IP packets. One-way faults use this, because dropping ARP too would stop the
+ *   traffic in both directions.
  */
 export type DropScope = 'frames' | 'packets';
 
@@ -54,8 +55,8 @@ export interface Noise {
 
 /**
  * Returns a script that makes the switch apply these random faults, in place of any earlier ones.
- * The rules act on packets as they leave the switch, after `dropRules`, so that a duplicate can't
- * cross a link that is cut.
+ * They act on packets that are leaving the switch and have passed `dropRules`, so a duplicate can't
+ * cross a cut link.
  */
 export function noiseRules(noises: readonly Noise[]): string {
   const chains = [...new Set(noises.map(({ to }) => to))].map((to) => [
@@ -75,10 +76,10 @@ export function noiseRules(noises: readonly Noise[]): string {
 }
 
 /**
- * The places where a `damage` fault overwrites a byte, in bits from the start of the UDP or TCP
- * header. In one of our datagrams, the first lies in the unencrypted header, and the others in the
- * encrypted part (see packet-cipher.ts). Nothing in a lab verifies checksums, so the kernel passes
- * a damaged packet on to the agent.
+ * Where a `damage` fault overwrites a byte, in bits from the start of the UDP or TCP header. In an
+ * agent's datagram, the first offset hits the plaintext header and the others hit the ciphertext
+ * (see packet-cipher.ts). The simulated network doesn't verify checksums, so damaged packets reach
+ * the agent.
  */
 const DAMAGE_BIT_OFFSETS = [96, 400, 640];
 
@@ -130,7 +131,7 @@ interface ElementJson {
   };
 }
 
-/** Parses the counters from `nft -j list set`, keyed by element, such as `p1 udp` or `7`. */
+/** Parses the output of `nft -j list set`. Returns the counters by element, such as `p1 udp`. */
 export function readCounters(json: string): ReadonlyMap<string, TrafficCount> {
   const { nftables } = JSON.parse(json) as {
     readonly nftables: readonly { readonly set?: { readonly elem?: readonly ElementJson[] } }[];

@@ -22,8 +22,8 @@ export function findChromium(): string | null {
  * afterward.
  */
 export async function openPage(url: string, options: BrowserContextOptions): Promise<Page> {
-  // We import Playwright lazily, because every run of Vitest loads this file for `findChromium`,
-  // and most runs never open a page.
+  // Import Playwright lazily. Every Vitest run loads this file for `findChromium`, but few open a
+  // page.
   const { chromium } = await import('playwright-core');
   const browser = await chromium.launch({ executablePath: findChromium()! });
   const page = await browser.newPage(options);

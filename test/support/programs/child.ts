@@ -1,8 +1,7 @@
 // Starts, watches and signals child processes for tests.
 //
-// To run a part of quorate in a process of its own, a test uses one of the TypeScript programs in
-// test/support/children. It bundles the program once with `bundleChild`, and can then start it any
-// number of times with `startChild`.
+// The programs in test/support/children each run a part of quorate in a separate process. A test
+// bundles one with `bundleChild`, and then starts it as often as it likes with `startChild`.
 
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { chmodSync, readdirSync, readFileSync } from 'node:fs';

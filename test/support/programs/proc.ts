@@ -1,5 +1,5 @@
-// Inspects processes through /proc. In /proc/PID/stat, the letter for a process's state follows its
-// name, which is in parentheses.
+// Inspects processes through /proc. The file /proc/PID/stat starts with `PID (NAME) STATE`, where
+// STATE is one letter.
 
 import { readText } from '../../../src/base/text-file.ts';
 

@@ -1,5 +1,5 @@
 // Lets tests run the deadline guard with different shells. The guard (src/run/deadline-guard.ts) is
-// a shell process that kills a lock's holder when its deadline passes.
+// a shell process that kills the work under a lock when a deadline passes.
 
 import { spawnSync } from 'node:child_process';
 import { chmodSync, writeFileSync } from 'node:fs';
@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { temporaryDir } from '../temporary.ts';
 
 /**
- * The installed shells to test with. Dash can't wait for a fraction of a second, so with dash the
- * guard falls back to Node.
+ * The installed shells to test with. Dash tests the guard's fallback to Node, because it can't wait
+ * for a fraction of a second.
  */
 export const GUARD_SHELLS = ['bash', 'busybox sh', 'dash'].filter(
   (shell) => spawnSync('/bin/sh', ['-c', `${shell} -c :`]).status === 0,
@@ -19,8 +19,8 @@ export function pathWithShell(shell: string): string {
   const { PATH = '' } = process.env;
   if (shell === 'bash') return PATH;
   const dir = temporaryDir();
-  // Let other users read the directory. Otherwise a test that runs as one of them would silently
-  // get the real bash.
+  // Make the directory world-readable, or a test that runs as another user would silently get the
+  // real bash.
   chmodSync(dir, 0o755);
   writeFileSync(join(dir, 'bash'), `#!/bin/sh\nexec ${shell} "$@"\n`, { mode: 0o755 });
   return `${dir}:${PATH}`;

@@ -1,5 +1,5 @@
-// Runs third-party programs that read data from agents, such as HAProxy and Prometheus. A test that
-// needs such a program names it as a tag (see vitest/requirements.ts).
+// Runs third-party programs that read data from agents, such as HAProxy and Prometheus. Tag the
+// test with the program's name, so that it is skipped without it (vitest/requirements.ts).
 
 import { spawnSync } from 'node:child_process';
 import { PATH_WITH_SBIN as PATH } from '../vitest/requirements.ts';

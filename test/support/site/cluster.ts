@@ -16,9 +16,10 @@ export async function startCluster(hosts: readonly Host[], settings?: Settings):
 }
 
 /**
- * Waits until each host lists exactly these hosts as alive, at their correct addresses. Each host
- * that isn't gossip-only must also be quorate and be acknowledged by all voters, of which there
- * must be at least three.
+ * Waits until the cluster is healthy:
+ * - Each host lists exactly these hosts as alive, at the right addresses.
+ * - Unless it is gossip-only, each is quorate, and all voters (at least three) acknowledge its
+ *   heartbeats.
  */
 export async function untilHealthy(hosts: readonly Host[]): Promise<void> {
   const wanted = hosts.map(({ name, ip }) => `${name} ${isIPv6(ip) ? `[${ip}]` : ip}:7946`).sort();

@@ -1,6 +1,6 @@
 // A container behind NAT, with the network that `docker run -p 7946:7946 -p 7946:7946/udp` would
-// set up. A test uses it in place of the host that it runs on: the container's agent has the host's
-// name, and other agents reach it at the host's address.
+// set up. In a test, the container takes the place of its host: its agent has the host's name, and
+// is reached at the host's address.
 
 import type { LiftFault } from '../netlab/index.ts';
 import { Host } from './host.ts';
@@ -37,8 +37,8 @@ export class Container extends Host {
   }
 
   /**
-   * Simulates replacing the container with a new one that has the same volume. The agent restarts
-   * with its old state, but at another internal address.
+   * Simulates recreating the container with the same volume. The agent restarts with its old state,
+   * but at another internal address.
    */
   async replace(): Promise<void> {
     await this.agent.stop();

@@ -25,7 +25,7 @@ export class Host {
   /** The host's number in the `Netlab`. */
   readonly number: number;
   readonly stateDir: string;
-  /** The address at which other hosts can reach this one, and which its agent should advertise. */
+  /** The address at which other hosts reach this one. The agent should advertise it. */
   ip: string;
 
   // A test may change the next four fields before it starts the agent.
@@ -40,8 +40,8 @@ export class Host {
   /** Every agent process that this host has started, oldest first. */
   readonly #agents: AgentProcess[] = [];
   /**
-   * How many nftables tables we have created. Each rule gets its own table, so that we can remove
-   * it without affecting the others.
+   * How many nftables tables we have created. Each rule gets its own table, so that it can be
+   * removed separately.
    */
   #tableCount = 0;
 
@@ -62,8 +62,8 @@ export class Host {
   }
 
   /**
-   * Starts the agent, and waits until it answers on its socket. The agent keeps the state of
-   * earlier starts, and `settings` are added to the settings of those starts.
+   * Starts the agent, and waits until it answers on its socket. The state directory and the
+   * settings carry over from earlier starts. `settings` adds to them or overrides them.
    */
   async start(settings: Settings = {}): Promise<void> {
     this.launch(settings);
@@ -121,8 +121,8 @@ export class Host {
   }
 
   /**
-   * Runs a shell script in this host's network, and returns its stdout. The script sees the real
-   * machine's files, so be careful what it writes.
+   * Runs a shell script in this host's network namespace, and returns its stdout. Careful: the
+   * script can write to the real machine's files.
    */
   run(script: string): Promise<string> {
     return command([...this.lab.net.onHost(this.number), 'sh', '-ec', script]);
@@ -189,13 +189,13 @@ export class Host {
 
   /**
    * Returns a command prefix that gives a process this host's network and name resolution. The
-   * process gets a private mount namespace, in which our files replace those in /etc.
+   * prefix mounts generated files over those in /etc, in a private mount namespace.
    */
   #commandPrefix(): string[] {
     const files = {
       hosts: this.etcHosts,
       'resolv.conf': this.nameServers.map((ip) => `nameserver ${ip}`),
-      // Otherwise, lookups may go to the real machine's systemd-resolved.
+      // Keep lookups away from the real machine's systemd-resolved.
       'nsswitch.conf': ['hosts: files dns'],
     };
     const mounts = Object.entries(files).map(([name, lines]) => {

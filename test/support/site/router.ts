@@ -10,12 +10,12 @@ export class Router extends Host {
   readonly #pidFile = this.lab.fleet.newPath('dnsmasq.pid');
 
   /**
-   * Makes NAME.test resolve to the given address for each record, and drops all earlier records.
-   * The first call starts dnsmasq, and later calls make it reload.
+   * Makes `NAME.test` resolve to each record's `ip`, replacing all earlier records. The first call
+   * starts dnsmasq, and later calls make it reload.
    */
   async serveNames(records: readonly Pick<Host, 'name' | 'ip'>[]): Promise<void> {
     writeFileSync(this.#zoneFile, records.map(({ name, ip }) => `${ip} ${name}.test\n`).join(''));
-    // We needn't stop dnsmasq ourselves, because closing the lab kills every process in it.
+    // We needn't stop dnsmasq, because `Netlab.close` kills all processes on the hosts.
     const start = `dnsmasq --conf-file=/dev/null --no-resolv --no-hosts --local=/#/ --user=root \
       --log-facility=/dev/null --addn-hosts='${this.#zoneFile}' --pid-file='${this.#pidFile}'`;
     await this.run(existsSync(this.#pidFile) ? `kill -HUP $(cat '${this.#pidFile}')` : start);

@@ -1,4 +1,4 @@
-// Vitest runs this before tests that start the built program, so that they never see a stale dist/.
+// Rebuilds dist/ if it is stale. Vitest runs this before the tests that start the built program.
 
 import { execFileSync } from 'node:child_process';
 import type { TestProject } from 'vitest/node';

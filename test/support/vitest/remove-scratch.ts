@@ -1,6 +1,6 @@
-// Removes the scratch directories after each test file. This is a setup file, which Vitest runs
-// anew before each test file. A hook in temporary.ts would only apply to the first test file,
-// because test files that share a process load that module just once.
+// Removes the scratch directories after each test file. The hook is in a setup file because Vitest
+// reruns those for each test file. temporary.ts is loaded only once per process, so a hook there
+// would only cover the first test file.
 
 import { afterAll } from 'vitest';
 import { removeScratch } from '../temporary.ts';

@@ -63,14 +63,14 @@ const PROGRAMS = [
 const TRY_CGROUP =
   'trial=$(findmnt -nfo TARGET -t cgroup2) && trial=$trial/quorate-trial-$$ && mkdir "$trial" && rmdir "$trial"';
 
-/** Defines a tag whose tests are skipped unless `isMet`. The summary then prints `needs`. */
+/** Defines a tag whose tests are skipped unless `isMet`. `needs` is the reason that is printed. */
 function tag(name: string, needs: string, isMet: boolean): TestTagDefinition {
   return { name, description: needs, ...(!isMet && { skip: true }) };
 }
 
 /**
- * Returns whether `path` is known not to exist. If we lack permission to look, the result is false,
- * because a command under test would report that error instead of a missing agent.
+ * Returns true if `path` is known not to exist. A permission error doesn't count: the `no-agent`
+ * tests would get that error too, instead of the one that they expect.
  */
 function isAbsent(path: string): boolean {
   try {

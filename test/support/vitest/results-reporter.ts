@@ -1,6 +1,6 @@
-// Writes the results of a run to the file named by RESULTS_FILE, for the summary that
-// scripts/test.mjs prints last. Vitest's JSON reporter isn't enough, because it only has each
-// error's stack. That lacks the diff of a failed assertion, and for a timeout even the message.
+// Writes a run's results to the file named by RESULTS_FILE, for the final summary of
+// scripts/test.mjs. Vitest's JSON reporter only gives each error's stack, which lacks the diff of a
+// failed assertion and the message of a timeout.
 
 import { writeFileSync } from 'node:fs';
 import { relative } from 'node:path';
@@ -44,8 +44,8 @@ export default class ResultsReporter implements Reporter {
 }
 
 /**
- * Returns the task's own errors, without those of its children. A file or a suite has some if it
- * could not be loaded, or if one of its hooks threw.
+ * Returns the task's own errors, without those of its children. A file or a suite has errors of its
+ * own if it failed to load or a hook threw.
  */
 function errorsOf(task: Task): readonly TestError[] {
   return task.type === 'test' ? (task.result().errors ?? []) : task.errors();
@@ -70,8 +70,8 @@ function namesOf(task: Task): string[] {
 }
 
 /**
- * Returns the command that reruns only this test or suite. Vitest matches `-t` against the names of
- * a test's suites and the test itself, joined by spaces.
+ * Returns the command that reruns only this test or suite. Vitest matches `-t` against a test's
+ * full name: the suite names and the test name, joined by spaces.
  */
 function commandFor(file: string, task: TestSuite | TestCase): string {
   const escaped = namesOf(task)
@@ -82,8 +82,8 @@ function commandFor(file: string, task: TestSuite | TestCase): string {
 }
 
 /**
- * Returns the error's message, the place in our code that threw it, and its diff, if any. The
- * error's cause is described too, because that is where a property test keeps the failed assertion.
+ * Returns the error's message, its location in our code, and any diff. It also describes the
+ * error's `cause`, where a property test keeps the failed assertion.
  */
 function describeError({ name = 'Error', message, diff, stacks = [], cause }: TestError): string {
   const frame = stacks.find(({ file }) => !/node_modules|^node:/.test(file));

@@ -14,8 +14,8 @@ export default class SkipReporter implements Reporter {
 }
 
 /**
- * Returns why a test was skipped: the description of a tag from requirements.ts that this machine
- * doesn't meet, or else the note that the test passed to `skip`.
+ * Returns why a test was skipped: the description of an unmet tag (requirements.ts), or else the
+ * note passed to `skip`. Returns undefined if there is neither.
  */
 function unmetNeed(test: TestCase): string | undefined {
   const unmet = test.project.config.tags.find(({ name, skip }) => skip && test.tags.includes(name));
