@@ -207,7 +207,7 @@ async function losePackets(
 ): Promise<LiftFault> {
   const lifts: LiftFault[] = [];
   for (const { net } of clusters) {
-    for (const to of HOSTS) lifts.push(await net.disturb({ to, kind: 'loss', percent }));
+    for (const to of HOSTS) lifts.push(await net.addNoise({ to, kind: 'loss', percent }));
   }
   return async () => {
     for (const lift of lifts) await lift();

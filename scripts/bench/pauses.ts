@@ -5,8 +5,8 @@ import { assert } from '../../src/base/pure/assert.ts';
 import { Random } from '../../src/base/pure/random.ts';
 import { heartbeatMs, PROFILES, pauseLimitMs, type Timings } from '../../src/base/pure/timings.ts';
 import { GossipCluster } from '../../test/simulator/membership/cluster.ts';
-import { median, pauseUntilSuspectMs } from '../../test/simulator/membership/figures.ts';
-import { suitedRoundTripMs } from '../../test/simulator/round-trips.ts';
+import { measurePauseUntilSuspectMs, median } from '../../test/simulator/membership/figures.ts';
+import { toleratedRoundTripMs } from '../../test/simulator/round-trips.ts';
 import { range, Simulation } from '../../test/simulator/scenes/simulation.ts';
 import type { Host } from '../../test/simulator/world/host.ts';
 import { World } from '../../test/simulator/world/world.ts';
@@ -28,7 +28,7 @@ export function simulatedPauses(): void {
     const suspectMs = range(0, TRIALS.suspicion).map((seed) => suspicionMs(timings, seed));
     const cells = [
       `\`${timings.profile}\``,
-      `${suitedRoundTripMs(timings)} ms`,
+      `${toleratedRoundTripMs(timings)} ms`,
       seconds(heartbeatMs(timings)),
       `${rounded(longestSurvivedMs(timings) / 1000)} s`,
       `${seconds(Math.min(...suspectMs))}, typically ${seconds(median(suspectMs))}`,
@@ -46,7 +46,7 @@ function seconds(ms: number): string {
 function suspicionMs({ profile, leaseMs }: Timings, seed: number): number {
   const cluster = new GossipCluster(HOSTS, { seed, profile });
   cluster.run(leaseMs * cluster.random.between(10, 11));
-  return pauseUntilSuspectMs(cluster);
+  return measurePauseUntilSuspectMs(cluster);
 }
 
 /** The longest pause of its host that stops `quorate run` in none of the trials. */

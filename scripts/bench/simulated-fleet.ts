@@ -2,7 +2,7 @@
 // worst of three seeds, except that fleets above 1,000 hosts run fewer scenes, once.
 
 import { GossipCluster } from '../../test/simulator/membership/cluster.ts';
-import { convergenceMs, crashMs } from '../../test/simulator/membership/figures.ts';
+import { measureConvergenceMs, measureCrashMs } from '../../test/simulator/membership/figures.ts';
 import {
   bridgedHalves,
   cutOff,
@@ -44,7 +44,7 @@ export function simulatedFleet(sizes: readonly number[]): void {
 
 function hugeFleetDies(size: number): void {
   const cluster = warmFleet(size, { start: 'compact' });
-  say(`one of ${size} crashes: every list is right`, crashMs(cluster) / 1000, 's');
+  say(`one of ${size} crashes: every list is right`, measureCrashMs(cluster) / 1000, 's');
   sayCost();
   for (const figure of fifthDies(cluster)) say(...figure);
 }
@@ -96,7 +96,7 @@ function partition(cluster: GossipCluster, count: number): Figure[] {
 /** Only the minority runs, and it has no seed through which its hosts could find each other. */
 function smallMinority(size: number, runningCount: number, seed: number): Figure[] {
   const cluster = new GossipCluster(size, { runningCount, seed });
-  for (const { above } of cluster.running) above.seeds = () => [];
+  for (const { upperLayer } of cluster.running) upperLayer.seeds = () => [];
   const { ms } = cutOff(cluster, runningCount);
   return [
     [`${runningCount} of ${size} are cut off: the last one knows`, ms / 1000, 's'],
@@ -129,5 +129,5 @@ function distantHosts(seed: number): Figure[] {
 function massStart(seed: number): Figure[] {
   const cluster = new GossipCluster(100, { seed, start: 'cold' });
   cluster.network.datagramMs = DATAGRAM_MS;
-  return [['100 start at once: every list is complete', convergenceMs(cluster) / 1000, 's']];
+  return [['100 start at once: every list is complete', measureConvergenceMs(cluster) / 1000, 's']];
 }

@@ -3,15 +3,15 @@
 
 import { GossipCluster } from '../../test/simulator/membership/cluster.ts';
 import {
-  convergenceMs,
-  crashAfterStallMs,
-  crashBesideFarHost,
-  crashMs,
-  joinMs,
+  measureConvergenceMs,
+  measureCrashAfterStallMs,
+  measureCrashMs,
+  measureCrashWithFarHost,
+  measureJoinMs,
+  measurePartition,
+  measureTagChangeMs,
   measureTraffic,
   median,
-  partition,
-  tagMs,
 } from '../../test/simulator/membership/figures.ts';
 import { say } from './say.ts';
 
@@ -31,7 +31,7 @@ export function simulatedMembers(count: number): void {
   sayTime(
     count,
     'all list each other after a cold start',
-    convergenceMs(new GossipCluster(count, { start: 'cold' })),
+    measureConvergenceMs(new GossipCluster(count, { start: 'cold' })),
   );
 }
 
@@ -49,20 +49,20 @@ function calm(count: number): void {
   const trials = isSmall ? 41 : isHuge ? 3 : 7;
   // A crash shrinks the cluster, which matters if it's small. There, each trial gets a new one.
   sayTimes(count, 'all suspect a crashed host', trials, (seed) =>
-    crashMs(isSmall ? warm(count, seed) : cluster),
+    measureCrashMs(isSmall ? warm(count, seed) : cluster),
   );
-  sayTimes(count, 'all have a changed tag', trials, () => tagMs(cluster));
-  sayTime(count, 'a new host and all others list each other', joinMs(cluster));
+  sayTimes(count, 'all have a changed tag', trials, () => measureTagChangeMs(cluster));
+  sayTime(count, 'a new host and all others list each other', measureJoinMs(cluster));
   say(`${count} simulated: false suspicions meanwhile`, cluster.suspicions.length, '');
 }
 
 function slowHosts(count: number): void {
   const trials = 41;
   sayTimes(count, 'all suspect a crashed host, after a stall', trials, (seed) =>
-    crashAfterStallMs(warm(count, seed)),
+    measureCrashAfterStallMs(warm(count, seed)),
   );
   const runs = Array.from({ length: trials }, (_, seed) =>
-    crashBesideFarHost(warm(count, seed), 600),
+    measureCrashWithFarHost(warm(count, seed), 600),
   );
   sayTimes(count, 'one host is 600 ms away, the rest suspect', trials, (i) => runs[i]!.nearMs);
   sayTimes(count, 'one host is 600 ms away, and suspects too', trials, (i) => runs[i]!.farMs);
@@ -84,12 +84,12 @@ function lossy(count: number): void {
     '',
   );
   say(`${count} simulated: sent by each agent at 30 % loss`, bytes, 'B/s');
-  sayTime(count, 'all suspect a crashed host at 30 % loss', crashMs(cluster));
+  sayTime(count, 'all suspect a crashed host at 30 % loss', measureCrashMs(cluster));
 }
 
 function split(count: number): void {
   const cutCount = Math.max(2, Math.floor(count / 5));
-  const { splitMs, healMs, bytes, falseCount } = partition(warm(count), cutCount);
+  const { splitMs, healMs, bytes, falseCount } = measurePartition(warm(count), cutCount);
   sayTime(count, `${cutCount} are cut off, and all suspect the other side`, splitMs);
   say(`${count} simulated: sent by each agent until then`, bytes, 'B/s');
   sayTime(count, 'no suspects are left after the partition heals', healMs);

@@ -209,7 +209,7 @@ export class Game implements ClusterHistory {
       .filter((host) => leaseLeftMs(host) > 0)
       .map((host) => measuredMembers(host));
     const frames = hosts.map((host): HostFrame => {
-      const node = host.isSuspended ? undefined : host.process?.node;
+      const node = host.isFrozen ? undefined : host.process?.node;
       const views = lists.map((list) => viewOf(list, host.name)).filter((view) => view !== null);
       const lost = views.filter(({ state }) => state !== 'alive' && state !== 'fenced');
       // The hosts that hear it must form a majority, counting the host itself.
@@ -226,9 +226,9 @@ export class Game implements ClusterHistory {
         );
       }
       return {
-        power: host.isSuspended ? 'frozen' : node === undefined ? 'off' : 'on',
+        power: host.isFrozen ? 'frozen' : node === undefined ? 'off' : 'on',
         isSlow: this.#heals.has(`slow ${host.index}`),
-        runs: host.isSuspended ? [] : servicesOf(host),
+        runs: host.isFrozen ? [] : servicesOf(host),
         leaseUntilMs: remainingMs > 0 ? this.nowMs + remainingMs : null,
         seen,
         heardAtMs: this.nowMs - Math.min(...lost.map(({ ageMs }) => ageMs), this.nowMs),
@@ -286,7 +286,7 @@ const WHAT_HAPPENS: Readonly<Record<Trouble, readonly [string, string]>> = {
 };
 
 function servicesOf(host: Host): readonly string[] {
-  return host.children.map(({ place }) => place?.lock).filter((lock) => lock !== undefined);
+  return host.children.map(({ heldLock }) => heldLock?.lock).filter((lock) => lock !== undefined);
 }
 
 function measuredMembers({ process, clock }: Host): MemberView[] {
@@ -295,8 +295,8 @@ function measuredMembers({ process, clock }: Host): MemberView[] {
   return node.members(now).map((row) => ({ ...row, ...node.measure(row, now) }));
 }
 
-function leaseLeftMs({ process, isSuspended, clock }: Host): number {
-  return isSuspended ? 0 : (process?.node.leaseRemainingMs(clock.nowMs(), clock.bootMs()) ?? 0);
+function leaseLeftMs({ process, isFrozen, clock }: Host): number {
+  return isFrozen ? 0 : (process?.node.leaseRemainingMs(clock.nowMs(), clock.bootMs()) ?? 0);
 }
 
 /** The row for another host. One with a new disk is listed twice, so we prefer the live row. */

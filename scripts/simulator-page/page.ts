@@ -1,6 +1,6 @@
 // The page's script. It displays the history of the simulation (game.ts).
 
-import { byId, make, select, setText } from '../../src/monitor/page/dom.ts';
+import { byId, makeElement, select, setText } from '../../src/monitor/page/dom.ts';
 import type {
   Act,
   Cable,
@@ -76,7 +76,7 @@ function draw(
 }
 
 function button(text: string, action: () => void, name = ''): HTMLElement {
-  const element = make('button', '', text);
+  const element = makeElement('button', '', text);
   element.dataset.name = name;
   element.addEventListener('click', action);
   return element;
@@ -181,7 +181,7 @@ function resume(): void {
 
 function say(text: string, buttons: readonly HTMLElement[] = [], quote = ''): void {
   byId('note').className = quote && 'alarm';
-  select('#note p').replaceChildren(text, quote && make('i', '', ` RULES.md: “${quote}”`));
+  select('#note p').replaceChildren(text, quote && makeElement('i', '', ` RULES.md: “${quote}”`));
   select('#note div').replaceChildren(...buttons);
 }
 
@@ -297,7 +297,7 @@ function show(history: ClusterHistory): void {
     const host = button('', () => {
       selected = i;
     });
-    host.append(make('b', '', name), make('span'), make('small'));
+    host.append(makeElement('b', '', name), makeElement('span'), makeElement('small'));
     host.style.left = `${positions[i]!.x}%`;
     host.style.top = `${(positions[i]!.y / height) * 100}%`;
     return host;
@@ -333,7 +333,7 @@ function showHosts(frame: Frame): void {
       (name) => `chip ${name}${running.indexOf(name) < running.lastIndexOf(name) ? ' twice' : ''}`,
     );
     if (String(wanted) !== [...chips.children].map(({ className }) => className).join()) {
-      chips.replaceChildren(...wanted.map((chip, at) => make('div', chip, runs[at]!)));
+      chips.replaceChildren(...wanted.map((chip, at) => makeElement('div', chip, runs[at]!)));
     }
     const lease = leaseLeftMs === 0 ? 'no lease' : `lease ${seconds(leaseLeftMs)}`;
     const wait = { alive: '', suspect: `others wait ${seconds(waitMs)}`, failed: 'failed' }[seen];
@@ -413,14 +413,14 @@ function showMembers(frame: Frame): void {
   setText(select('#members h2'), `${name}’s member list`);
   setText(select('#members p'), caption);
   const current = select('#members tbody');
-  const next = make('tbody', '', ...members.map(memberRow));
+  const next = makeElement('tbody', '', ...members.map(memberRow));
   if (!current.isEqualNode(next)) current.replaceWith(next);
 }
 
 function memberRow({ name, counter, phi, state, suspectedAtMs }: MemberRow): HTMLElement {
   const suspected = suspectedAtMs === null ? '' : `at ${shown.clock(suspectedAtMs)}`;
   const cells = [name, String(counter), phiText(phi), state, suspected];
-  return make('tr', state, ...cells.map((text) => make('td', '', text)));
+  return makeElement('tr', state, ...cells.map((text) => makeElement('td', '', text)));
 }
 
 function phiText(phi: number | null): string {
@@ -493,10 +493,10 @@ function showStory(): void {
   if (listed?.history === shown && listed.key === key) return;
   listed = { history: shown, key };
   const items = lines.map(({ atMs, tone, text }) => {
-    const item = make(
+    const item = makeElement(
       'li',
       `${tone} ${atMs > viewMs ? 'later' : ''}`,
-      make('time', '', shown.clock(atMs)),
+      makeElement('time', '', shown.clock(atMs)),
       text,
     );
     item.addEventListener('click', () => seek(atMs + STEP_CHECK_MS));
@@ -552,7 +552,7 @@ byId('lessons').append(
 for (const item of RULES) {
   const element = button('', () => beginRule(item, element.ariaChecked === 'false'), item.name);
   element.role = 'switch';
-  element.append(make('span', '', item.rule), item.title ?? '', make('i'));
+  element.append(makeElement('span', '', item.rule), item.title ?? '', makeElement('i'));
   byId('rules').append(element);
 }
 const ACTS = [
@@ -563,7 +563,7 @@ const ACTS = [
   ['move', 'Move web here'],
 ] as const;
 byId('acts').append(
-  make('b'),
+  makeElement('b'),
   button('Unplug', () => toggleCables(cables().filter((cable) => cable.includes(selected)))),
   ...ACTS.map(([kind, title]) => button(title, () => act({ kind, host: selected }), kind)),
 );

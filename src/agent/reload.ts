@@ -60,11 +60,13 @@ export class Reloader {
       return this.#reject(thrown instanceof Error ? thrown.message : String(thrown));
     }
 
-    const differing = Object.keys(next.settings).filter(
-      (name) => valueText(next.settings, name) !== valueText(this.#options.settings, name),
+    const differingNames = Object.keys(next.settingsForDisplay).filter(
+      (name) =>
+        valueText(next.settingsForDisplay, name) !==
+        valueText(this.#options.settingsForDisplay, name),
     );
-    const changed = differing.filter((name) => next.reloadable.has(name));
-    const needsRestart = differing.filter((name) => !next.reloadable.has(name));
+    const changed = differingNames.filter((name) => next.reloadable.has(name));
+    const needsRestart = differingNames.filter((name) => !next.reloadable.has(name));
 
     try {
       await apply(next);
@@ -93,11 +95,15 @@ function withReloaded(current: AgentOptions, next: AgentOptions): AgentOptions {
     reloadable.map(([, option]) => [option, next[option]]),
   );
   const reloadedSettings = Object.fromEntries(
-    reloadable.map(([name]) => [name, next.settings[name]!]),
+    reloadable.map(([name]) => [name, next.settingsForDisplay[name]!]),
   );
-  return { ...current, ...reloadedOptions, settings: { ...current.settings, ...reloadedSettings } };
+  return {
+    ...current,
+    ...reloadedOptions,
+    settingsForDisplay: { ...current.settingsForDisplay, ...reloadedSettings },
+  };
 }
 
-function valueText(settings: AgentOptions['settings'], name: string): string {
+function valueText(settings: AgentOptions['settingsForDisplay'], name: string): string {
   return JSON.stringify(settings[name]?.value);
 }

@@ -68,7 +68,7 @@ export class Shutdown {
 
   /** Ends the agent after the node has decided to exit. */
   exit(reason: ExitReason, message: string): void {
-    void this.#deps.lifetime.end(resultOf(reason, message));
+    void this.#deps.lifetime.end(agentExitFor(reason, message));
   }
 
   /**
@@ -92,7 +92,7 @@ export class Shutdown {
   }
 }
 
-function resultOf(reason: ExitReason, message: string): AgentExit {
+function agentExitFor(reason: ExitReason, message: string): AgentExit {
   if (reason === 'left' || reason === 'stopped') return CLEAN_EXIT;
   const failure: AgentExit = { code: 1, message, hint: hintFor(reason) };
   const mustRestart = reason === 'rejoin' || reason === 'recovered';

@@ -22,16 +22,16 @@ export function tagsJson({ agent }: RouteContext): TagsJson {
 
 export async function setTags(
   { values, ttlMs, owner }: TagWrite,
-  { agent, mayOnlyLock }: RouteContext,
+  { agent, isLocksSocket }: RouteContext,
 ): Promise<void> {
-  throwIfRefused(await agent.tags.set(values, ttlMs, { isAdmin: !mayOnlyLock, owner }));
+  throwIfRefused(await agent.tags.set(values, ttlMs, { isAdmin: !isLocksSocket, owner }));
 }
 
 export async function removeTag(
   { name, owner }: TagRemoval,
-  { agent, mayOnlyLock }: RouteContext,
+  { agent, isLocksSocket }: RouteContext,
 ): Promise<void> {
-  throwIfRefused(await agent.tags.remove(name, { isAdmin: !mayOnlyLock, owner }));
+  throwIfRefused(await agent.tags.remove(name, { isAdmin: !isLocksSocket, owner }));
 }
 
 function throwIfRefused(refusal: TagRefusal | null): void {

@@ -88,7 +88,7 @@ export function describeErrno(thrown: unknown): string {
 }
 
 /** Like `describeErrno`, but never uses the error's message, which may quote a URL or a command. */
-export function describeCode(thrown: unknown): string {
+export function describeWithoutMessage(thrown: unknown): string {
   const code = errnoOf(thrown);
   if (code in ERRNO_DESCRIPTIONS) return describeErrno(thrown);
   return code === '' ? 'it is malformed' : `error ${code}`;

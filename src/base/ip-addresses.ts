@@ -16,7 +16,7 @@ export interface ListedAddress {
   readonly isTemporary: boolean;
 }
 
-export function addressesIn(output: string): ListedAddress[] {
+export function parseAddressList(output: string): ListedAddress[] {
   const lines = [...output.matchAll(/ inet6? ([^\s/]+)(.*) valid_lft (?:forever|(\d+)sec)/g)];
   return lines.map(([, ip, flags, seconds]) => ({
     ip: ip!,

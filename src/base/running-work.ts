@@ -1,7 +1,7 @@
 // Describes the running work that we wait for before stopping, and how long it may take.
 
 import { shortListOf } from './pure/text.ts';
-import { exactDuration } from './time.ts';
+import { detailedDuration } from './time.ts';
 
 export interface RunningWork {
   readonly name: string;
@@ -15,5 +15,5 @@ export function longestWaitMs(work: readonly RunningWork[]): number {
 
 export function describeWait(work: readonly RunningWork[]): string {
   const names = shortListOf([...new Set(work.map(({ name }) => name))]);
-  return `waiting up to ${exactDuration(longestWaitMs(work))} for ${names} to finish`;
+  return `waiting up to ${detailedDuration(longestWaitMs(work))} for ${names} to finish`;
 }

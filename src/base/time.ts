@@ -39,7 +39,7 @@ export function rfc3339(wallClockMs: number): string {
 }
 
 /** Formats a duration, rounded up to whole seconds: `20s`, `1m 30s` or `1h`. */
-export function exactDuration(ms: number): string {
+export function detailedDuration(ms: number): string {
   const seconds = Math.ceil(ms / 1000);
   const parts = {
     h: Math.floor(seconds / 3600),

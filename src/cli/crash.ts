@@ -23,14 +23,14 @@ export function internalErrorText(error: unknown): string {
  */
 export function topFramesOf(error: unknown): string[] {
   const stack = error instanceof Error ? (error.stack ?? '') : '';
-  const maps = new Map<string, SourceMap | null>();
+  const sourceMaps = new Map<string, SourceMap | null>();
   const frames = stack.split('\n').filter((line) => /^ +at /.test(line) && !line.includes('node:'));
   return frames.slice(0, FRAMES_MAX).map((frame) =>
     frame.replace(
       /(\/[^()]+):(\d+):(\d+)/,
       (location, file: string, line: string, column: string) => {
-        if (!maps.has(file)) maps.set(file, readSourceMap(file));
-        const origin = maps.get(file)?.findOrigin(Number(line), Number(column));
+        if (!sourceMaps.has(file)) sourceMaps.set(file, readSourceMap(file));
+        const origin = sourceMaps.get(file)?.findOrigin(Number(line), Number(column));
         return origin !== undefined && 'fileName' in origin
           ? `${origin.fileName.replace(/^(\.\.\/)+/, '')}:${origin.lineNumber}`
           : location;

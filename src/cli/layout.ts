@@ -3,21 +3,25 @@
 
 import { type Cell, escapeText, hasColor, type Io, paint, widthOf } from './output.ts';
 
-const COLUMNS_DEFAULT = 80;
+const TERMINAL_WIDTH_DEFAULT = 80;
 
 /** Returns the terminal's width, or a default if there is no terminal or it reports 0 columns. */
-export function columnsOf({ out }: Io): number {
-  return out.columns || COLUMNS_DEFAULT;
+export function terminalWidthOf({ out }: Io): number {
+  return out.columns || TERMINAL_WIDTH_DEFAULT;
 }
 
 /**
  * Formats rows as a table. A terminal gets aligned columns with a header, whereas a pipe or a file
  * gets tab-separated values without one. Empty cells are shown as `-`.
  */
-export function table(io: Io, head: readonly string[], rows: readonly (readonly Cell[])[]): string {
+export function formatTable(
+  io: Io,
+  header: readonly string[],
+  rows: readonly (readonly Cell[])[],
+): string {
   const filled = rows.map((row) => row.map((cell) => ({ ...cell, text: cell.text || '-' })));
   const lines = io.out.isTerminal
-    ? alignRows(head, filled, Number.POSITIVE_INFINITY, hasColor(io))
+    ? alignRows(header, filled, Number.POSITIVE_INFINITY, hasColor(io))
     : filled.map((row) => row.map(({ text }) => escapeText(text)).join('\t'));
   return lines.map((line) => `${line}\n`).join('');
 }
@@ -47,16 +51,16 @@ function splitAtBreakPoints(text: string): string[] {
 }
 
 /** Wraps text into lines. The first starts with `label`, and the others are indented to match. */
-export function wrapText(text: string, columns: number, label = ''): string[] {
-  return wrapWords(splitAtBreakPoints(escapeText(text)), columns, label);
+export function wrapText(text: string, maxWidth: number, label = ''): string[] {
+  return wrapWords(splitAtBreakPoints(escapeText(text)), maxWidth, label);
 }
 
 /** Like `wrapText`, but takes text that is already split into words, and doesn't escape it. */
-export function wrapWords(words: readonly string[], columns: number, label: string): string[] {
+export function wrapWords(words: readonly string[], maxWidth: number, label: string): string[] {
   const lines: string[] = [];
   let line = '';
   for (const word of words) {
-    if (line !== '' && widthOf(`${label}${line} ${word}`) > columns) {
+    if (line !== '' && widthOf(`${label}${line} ${word}`) > maxWidth) {
       lines.push(line);
       line = word;
     } else {
@@ -75,16 +79,16 @@ export function wrapWords(words: readonly string[], columns: number, label: stri
  *   columns.
  */
 export function alignRows(
-  head: readonly string[],
+  header: readonly string[],
   rows: readonly (readonly Cell[])[],
   maxWidth: number,
   isColored: boolean,
 ): string[] {
   // Each width includes a gap of two spaces, and is 0 for a dropped column. A cell that spans
   // several columns doesn't count toward any of them.
-  const widths = head.map((title, column) => {
+  const widths = header.map((title, column) => {
     const texts = rows
-      .filter((row) => column < row.length - 1 || row.length === head.length)
+      .filter((row) => column < row.length - 1 || row.length === header.length)
       .map((row) => escapeText(row[column]?.text ?? ''));
     return column > 0 && texts.every((text) => text === '')
       ? 0
@@ -113,7 +117,7 @@ export function alignRows(
     return [line.trimEnd(), ...continuationLines];
   };
 
-  const titles = head.map(
+  const titles = header.map(
     (text, column): Cell => ({ text: widths[column] === 0 ? '' : text, color: 'dim' }),
   );
   return [titles, ...rows].flatMap(linesOf);

@@ -24,7 +24,7 @@ export function printNotice({ err }: Io, sentence: string): void {
  */
 export async function withProgress<T>(
   { err }: Io,
-  activity: () => string,
+  describeActivity: () => string,
   timeoutMs: number,
   work: () => Promise<T>,
 ): Promise<T> {
@@ -32,7 +32,7 @@ export async function withProgress<T>(
   const startedMs = performance.now();
   const timer = setInterval(() => {
     const seconds = Math.round((performance.now() - startedMs) / 1000);
-    const line = `${escapeText(activity())} (${seconds} s of ${Math.ceil(timeoutMs / 1000)} s)`;
+    const line = `${escapeText(describeActivity())} (${seconds} s of ${Math.ceil(timeoutMs / 1000)} s)`;
     err.write(`${CLEAR_LINE}${truncate(line, (err.columns ?? 80) - 1)}`);
     isProgressShown = true;
   }, REDRAW_INTERVAL_MS);

@@ -43,7 +43,7 @@ const ANOTHER_HOST_AFTER = /^[^.,;:\n]* (?:there\b|on (?!this ))/;
  * host gets the placeholder PATH, because we don't know that host's socket. Our own path could do
  * harm: if n1 and n2 share a machine, a `leave` meant for n2 would remove n1.
  */
-export function withSocket(socket: string | undefined, text: string): string {
+export function withSocketFlag(socket: string | undefined, text: string): string {
   if (socket === undefined) return text;
   return text.replace(SUGGESTED_COMMAND, (command: string, offset: number) => {
     const isForAnotherHost =
@@ -54,8 +54,8 @@ export function withSocket(socket: string | undefined, text: string): string {
 }
 
 /** Returns an `Io` that applies `withSocketFlag` to standard error, if `argv` has `--socket`. */
-export function withSocketInMessages(io: Io, argv: readonly string[]): Io {
-  const socket = socketIn(argv);
+export function withSocketFlagInHints(io: Io, argv: readonly string[]): Io {
+  const socket = socketFlagValue(argv);
   if (socket === undefined) return io;
   const { err } = io;
   return {
@@ -67,7 +67,7 @@ export function withSocketInMessages(io: Io, argv: readonly string[]): Io {
       get columns() {
         return err.columns;
       },
-      write: (text) => err.write(withSocket(socket, text)),
+      write: (text) => err.write(withSocketFlag(socket, text)),
       verbatim: err,
     },
   };
@@ -77,7 +77,7 @@ export function withSocketInMessages(io: Io, argv: readonly string[]): Io {
  * Returns the value of `--socket` in `argv`. We don't use yargs, because we need the value even if
  * the command line fails to parse.
  */
-function socketIn(argv: readonly string[]): string | undefined {
+function socketFlagValue(argv: readonly string[]): string | undefined {
   const words = argv.includes('--') ? argv.slice(0, argv.indexOf('--')) : argv;
   const index = words.findLastIndex((word) => /^--socket(=|$)/.test(word));
   const option = words[index];

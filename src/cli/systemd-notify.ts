@@ -30,13 +30,13 @@ export class SystemdNotifier {
    * While `isStopping` returns true, each ping also extends TimeoutStopSec=. A stop can be slow,
    * because running work may have a grace period of up to an hour.
    */
-  notifyReady(progress: () => number, isStopping: () => boolean): void {
+  notifyReady(readProgress: () => number, isStopping: () => boolean): void {
     if (this.#socket === undefined) return;
     this.#notify('READY=1');
     if (this.#watchdogMs === 0) return;
-    let lastProgress = progress();
+    let lastProgress = readProgress();
     const pingWatchdog = (): void => {
-      const current = progress();
+      const current = readProgress();
       if (current !== lastProgress) {
         this.#notify(
           'WATCHDOG=1',
@@ -53,11 +53,11 @@ export class SystemdNotifier {
     if (this.#socket !== undefined) this.#notify(`STATUS=${text}`);
   }
 
-  #notify(...state: string[]): void {
+  #notify(...assignments: string[]): void {
     const env = { PATH: process.env.PATH, NOTIFY_SOCKET: this.#socket };
-    execFile('systemd-notify', state, { env }, (error, _, reason) => {
+    execFile('systemd-notify', assignments, { env }, (error, _, stderr) => {
       if (error === null) return;
-      this.#err.write(`quorate: cannot notify systemd of ${state.join(' ')}: ${escapeText(reason.trim() || error.message)}
+      this.#err.write(`quorate: cannot notify systemd of ${assignments.join(' ')}: ${escapeText(stderr.trim() || error.message)}
   → check that systemd-notify works, or remove Type=notify and WatchdogSec= from the unit; otherwise systemd will kill this agent\n`);
     });
   }

@@ -43,8 +43,12 @@ export function findSocket(env: Readonly<Record<string, string | undefined>>, ui
  * socket, then the one for locks, and for `reads` also the read-only one. A missing socket counts
  * as permitted, so this works while the agent is down.
  */
-export function findPermittedSocket(path: string, purpose: 'locks' | 'reads'): string | null {
-  const paths = [path, locksPath(path), ...(purpose === 'reads' ? [readOnlyPath(path)] : [])];
+export function findPermittedSocket(adminPath: string, purpose: 'locks' | 'reads'): string | null {
+  const paths = [
+    adminPath,
+    locksPath(adminPath),
+    ...(purpose === 'reads' ? [readOnlyPath(adminPath)] : []),
+  ];
   return paths.find((candidate) => !isForbidden(candidate)) ?? null;
 }
 
@@ -83,16 +87,16 @@ function isForbidden(path: string): boolean {
 export function openSocket(path: string, timeoutMs?: number): Socket {
   const options = timeoutMs === undefined ? {} : { timeout: timeoutMs };
   if (!DIRECTORY_IN_TMP.test(dirname(path))) return createConnection({ path, ...options });
-  const directory = openTrustedDirectory(dirname(path));
+  const directoryFd = openTrustedDirectory(dirname(path));
   try {
     // Connect through the descriptor, so that another user can't swap the directory after our
     // check. We can close the descriptor right away, because `createConnection` resolves the path
     // synchronously. Systems without /proc rely on the sticky bit of /tmp.
     const safePath =
-      process.platform === 'linux' ? `/proc/self/fd/${directory}/${basename(path)}` : path;
+      process.platform === 'linux' ? `/proc/self/fd/${directoryFd}/${basename(path)}` : path;
     return createConnection({ path: safePath, ...options });
   } finally {
-    closeSync(directory);
+    closeSync(directoryFd);
   }
 }
 
@@ -112,13 +116,13 @@ function isTrusted(path: string): boolean {
  * to the user whose id is in its name.
  */
 function openTrustedDirectory(path: string): number {
-  const directory = openSync(
+  const directoryFd = openSync(
     path,
     constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW,
   );
-  const { uid } = fstatSync(directory);
-  if (uid === 0 || uid === Number(DIRECTORY_IN_TMP.exec(path)?.[1])) return directory;
-  closeSync(directory);
+  const { uid } = fstatSync(directoryFd);
+  if (uid === 0 || uid === Number(DIRECTORY_IN_TMP.exec(path)?.[1])) return directoryFd;
+  closeSync(directoryFd);
   throw Object.assign(new Error(`its directory belongs to another user (uid ${uid})`), {
     code: 'foreign-directory',
   });

@@ -7,7 +7,7 @@ import { shortDuration } from '../base/time.ts';
 import { EXIT } from '../cli/failure.ts';
 import type { AgentClient } from '../cli/find-agent.ts';
 import { withAgent } from '../cli/find-agent.ts';
-import { table } from '../cli/layout.ts';
+import { formatTable } from '../cli/layout.ts';
 import type { Cell } from '../cli/output.ts';
 import { jsonLine } from '../cli/output.ts';
 import type { Args } from '../cli/parse.ts';
@@ -32,7 +32,7 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
     io.out.write(jsonLine({ locks }));
   } else if (locks.length > 0) {
     io.out.write(
-      table(
+      formatTable(
         io,
         HEADER,
         locks.flatMap((lock) => rowsOf(lock, status)),
@@ -67,11 +67,13 @@ async function locksWithWaiters(
 }
 
 /** Returns a lock's table rows: one for each holder, or a single row if nobody holds it. */
-function rowsOf({ name, holders, stopped, waiting }: LockJson, self: StatusJson): Cell[][] {
+function rowsOf({ name, holders, stopped, waiting }: LockJson, status: StatusJson): Cell[][] {
   const waiters = waiting === null ? '?' : waiting.join(',');
   const holderRows = holders.map(({ member, token, heldMs }) => {
     // A fenced host's outdated list still names it as the holder, but it has lost its locks.
-    if (self.state === 'fenced' && member === self.name) return ['lost', member, String(token), ''];
+    if (status.state === 'fenced' && member === status.name) {
+      return ['lost', member, String(token), ''];
+    }
     const heldFor = heldMs === null ? '' : shortDuration(heldMs);
     return [stopped === null ? 'held' : 'stopping', member, String(token), heldFor];
   });

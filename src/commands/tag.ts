@@ -6,7 +6,7 @@ import { TAG_TTL_MS, type TagJson } from '../api-types.ts';
 import { shortDuration } from '../base/time.ts';
 import { EXIT, Failure } from '../cli/failure.ts';
 import { withAgent } from '../cli/find-agent.ts';
-import { table } from '../cli/layout.ts';
+import { formatTable } from '../cli/layout.ts';
 import { durationOf, unwrapOption } from '../cli/option-values.ts';
 import { jsonLine } from '../cli/output.ts';
 import type { Args } from '../cli/parse.ts';
@@ -101,7 +101,7 @@ async function printTags(args: TagArgs): Promise<void> {
   );
   if (args.json) io.out.write(jsonLine(answer));
   else if (rows.length > 0) {
-    io.out.write(table(io, ['NAME', 'VALUE', 'SOURCE', 'STATE', 'CONDITION'], rows));
+    io.out.write(formatTable(io, ['NAME', 'VALUE', 'SOURCE', 'STATE', 'CONDITION'], rows));
   } else io.err.write('this host has no tags\n');
 }
 

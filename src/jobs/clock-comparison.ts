@@ -61,8 +61,8 @@ export class ClockComparison {
    * when we compare, so a jump in it shows at once.
    */
   readonly #offsets = new Map<string, { readonly offsetMs: number; readonly atMs: number }>();
-  #roundAtMs = Number.NEGATIVE_INFINITY;
-  #lastQueried: string | null = null;
+  #lastRoundAtMs = Number.NEGATIVE_INFINITY;
+  #lastAskedName: string | null = null;
 
   constructor(dependencies: Dependencies) {
     this.#deps = dependencies;
@@ -88,7 +88,7 @@ export class ClockComparison {
     const retried = [...this.unanswered].slice(0, PEERS_PER_ROUND).map((name) => byName.get(name)!);
     for (const peer of retried) this.#requestTime(peer);
     if (
-      nowMs - this.#roundAtMs >= ROUND_INTERVAL_MS ||
+      nowMs - this.#lastRoundAtMs >= ROUND_INTERVAL_MS ||
       this.#lacksComparisons(peers, PEERS_PER_ROUND)
     ) {
       this.#startRound(peers);
@@ -105,7 +105,7 @@ export class ClockComparison {
   compare(toleranceMs: number): ComparedClock | 'unknown' | null {
     const peers = peersOf(this.#deps);
     if (!this.#lacksComparisons(peers, COMPARISONS_MIN)) return this.#differingClock(toleranceMs);
-    if (this.#deps.clock.nowMs() - this.#roundAtMs > ROUND_GAP_MS_MIN) this.#startRound(peers);
+    if (this.#deps.clock.nowMs() - this.#lastRoundAtMs > ROUND_GAP_MS_MIN) this.#startRound(peers);
     return 'unknown';
   }
 
@@ -113,9 +113,9 @@ export class ClockComparison {
   problems(): readonly Problem[] {
     const neededCount = Math.min(COMPARISONS_MIN, peersOf(this.#deps).length);
     if (this.#recentComparisons().length < neededCount) return [];
-    const other = this.#differingClock(CLOCK_SKEW_MS_MAX);
-    if (other === null) return [];
-    const { name, aheadMs } = other;
+    const differingClock = this.#differingClock(CLOCK_SKEW_MS_MAX);
+    if (differingClock === null) return [];
+    const { name, aheadMs } = differingClock;
     const seconds = Math.round(Math.abs(aheadMs) / 1000);
     return [
       {
@@ -130,9 +130,9 @@ export class ClockComparison {
     ];
   }
 
-  #lacksComparisons(peers: readonly MemberView[], wanted: number): boolean {
+  #lacksComparisons(peers: readonly MemberView[], wantedCount: number): boolean {
     const answering = peers.filter(({ name }) => !this.unanswered.has(name));
-    return this.#recentComparisons().length < Math.min(wanted, answering.length);
+    return this.#recentComparisons().length < Math.min(wantedCount, answering.length);
   }
 
   /**
@@ -141,15 +141,15 @@ export class ClockComparison {
    */
   #startRound(peers: readonly MemberView[]): void {
     const { view, clock } = this.#deps;
-    this.#roundAtMs = clock.nowMs();
-    const last = this.#lastQueried ?? view().name;
+    this.#lastRoundAtMs = clock.nowMs();
+    const afterName = this.#lastAskedName ?? view().name;
     const answering = peers.filter(({ name }) => !this.unanswered.has(name));
-    const inTurn = [
-      ...answering.filter(({ name }) => name > last),
-      ...answering.filter(({ name }) => name <= last),
+    const rotated = [
+      ...answering.filter(({ name }) => name > afterName),
+      ...answering.filter(({ name }) => name <= afterName),
     ];
-    for (const peer of inTurn.slice(0, PEERS_PER_ROUND)) {
-      this.#lastQueried = peer.name;
+    for (const peer of rotated.slice(0, PEERS_PER_ROUND)) {
+      this.#lastAskedName = peer.name;
       this.#requestTime(peer);
     }
   }

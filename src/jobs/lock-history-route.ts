@@ -28,12 +28,12 @@ export function ownLockHistory({ lockHistory, view }: AgentHandle, name: string)
   const { turns = [], takeoverCount = 0, lossCount = 0 } = lockHistory.locks.get(name) ?? {};
   const { token = null, host, result } = lastRunOf(view, name) ?? {};
   // The cluster state has the exit code of the last run, even if it ran on another host.
-  const recorded = typeof result === 'number' && { exitCode: result, isLost: false };
+  const recordedResult = typeof result === 'number' && { exitCode: result, isLost: false };
   return {
     name,
     turns: turns.toReversed().map(({ fromMs, toMs, ...turn }) => ({
       ...turn,
-      ...(turn.token === token && turn.member === host && recorded),
+      ...(turn.token === token && turn.member === host && recordedResult),
       startedAt: rfc3339(fromMs),
       endedAt: toMs === null ? null : rfc3339(toMs),
     })),
@@ -44,7 +44,7 @@ export function ownLockHistory({ lockHistory, view }: AgentHandle, name: string)
 }
 
 /** Returns a lock's history. For a periodic job, also asks past holders for their results. */
-export async function lockHistoryJson(
+export async function fetchLockHistory(
   context: RouteContext,
   name: string,
 ): Promise<LockHistoryJson> {

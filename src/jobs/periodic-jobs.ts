@@ -70,7 +70,7 @@ export class PeriodicJobs {
   readonly #previousRuns = new Map<string, LastRun | undefined>();
 
   /** The result of `#newestSettledStartS` for one version of the cluster state. */
-  #newestSettled: { readonly version: number; readonly sinceS: number } | null = null;
+  #newestSettledCache: { readonly version: number; readonly sinceS: number } | null = null;
   #lastCrashAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: PeriodicJobsDependencies) {
@@ -92,20 +92,20 @@ export class PeriodicJobs {
     const whyClosed: StartGate['whyClosed'] = (token) =>
       this.#whyOverQuota(lock, period, token, jobsMax) ??
       this.#whyCannotRun(lock, period, token, previousAtS);
-    const runWith = (token: number): LastRun => ({
+    const newRunWithToken = (token: number): LastRun => ({
       ...this.#newRun(lock, period, token),
       nextByS,
       nextAtS,
     });
     return {
       whyClosed,
-      tryPass: (token) => whyClosed(token) === null && this.#tryStart(runWith(token)),
-      isCommitted: (token) => this.#isStarting(lock, token),
-      undo: (token, release) => this.#giveBack(runWith(token), release),
+      tryPass: (token) => whyClosed(token) === null && this.#tryStart(newRunWithToken(token)),
+      isCommitted: (token) => this.#isCommitted(lock, token),
+      undo: (token, release) => this.#giveBack(newRunWithToken(token), release),
       finish: (token, exitCode, release) => this.#finish(lock, token, exitCode, release),
       grantFields: () => ({
         lastPeriodAt: this.#previousPeriodAt(lock),
-        ...expectationOf(this.#previousRuns.get(lock)),
+        ...expectedAtField(this.#previousRuns.get(lock)),
       }),
       onEnded: (turn, exitCode, cause) => {
         if (exitCode === null) this.#lastCrashAtMs = this.#deps.clock.nowMs();
@@ -126,8 +126,8 @@ export class PeriodicJobs {
   }
 
   /** Returns when each job is next due, by job name. Not every job has told us. */
-  expectations(): ReadonlyMap<string, { expectedAt?: string }> {
-    return new Map(lastRuns(this.#deps.view()).map((run) => [run.job, expectationOf(run)]));
+  expectedRuns(): ReadonlyMap<string, { expectedAt?: string }> {
+    return new Map(lastRuns(this.#deps.view()).map((run) => [run.job, expectedAtField(run)]));
   }
 
   /**
@@ -162,9 +162,9 @@ export class PeriodicJobs {
    */
   #forgetExpiredJobs(): void {
     const entries = this.#deps.view().entries('period');
-    const known = new Set(entries.map(({ name }) => name));
+    const knownJobs = new Set(entries.map(({ name }) => name));
     for (const lock of this.#previousRuns.keys()) {
-      if (!known.has(lock)) this.#previousRuns.delete(lock);
+      if (!knownJobs.has(lock)) this.#previousRuns.delete(lock);
     }
   }
 
@@ -225,11 +225,14 @@ export class PeriodicJobs {
    * are free. If we stopped with such a lock, the other hosts would report that the job had failed
    * with its host. We also wait out `LINGER_AFTER_CRASH_MS`.
    */
-  whenReleased(done: () => void, untilMs = this.#deps.clock.nowMs() + RELEASE_WAIT_MS_MAX): void {
+  whenReadyToStop(
+    done: () => void,
+    untilMs = this.#deps.clock.nowMs() + RELEASE_WAIT_MS_MAX,
+  ): void {
     const { clock, isReleasingJob, after } = this.#deps;
     const mustLinger = clock.nowMs() < this.#lastCrashAtMs + LINGER_AFTER_CRASH_MS;
     if (mustLinger || (isReleasingJob() && clock.nowMs() < untilMs)) {
-      after(RELEASE_POLL_MS, () => this.whenReleased(done, untilMs));
+      after(RELEASE_POLL_MS, () => this.whenReadyToStop(done, untilMs));
     } else {
       done();
     }
@@ -242,9 +245,9 @@ export class PeriodicJobs {
   }
 
   /** Writes a run to the cluster state, and calls `onDone` whether or not that succeeds. */
-  #write(run: LastRun, onSettled: () => void): void {
+  #write(run: LastRun, onDone: () => void): void {
     const key = `${run.job} ${run.token}`;
-    this.#pendingWrites.set(key, onSettled);
+    this.#pendingWrites.set(key, onDone);
     const entry = entryFor(run);
     const entries = this.#deps.view().entries('period');
     const current = entries.find(({ name }) => name === run.job);
@@ -252,9 +255,9 @@ export class PeriodicJobs {
     // forget a weekly job before its week ends.
     const untilS = Math.max(entry.untilS, current?.untilS ?? 0);
     this.#deps.command({ kind: 'entry', entry: { ...entry, untilS } }, () => {
-      const next = this.#pendingWrites.get(key);
+      const callback = this.#pendingWrites.get(key);
       this.#pendingWrites.delete(key);
-      next?.();
+      callback?.();
     });
   }
 
@@ -262,7 +265,7 @@ export class PeriodicJobs {
    * Whether the entry with our token is, or may soon be, in the cluster state. If so, releasing the
    * lock without giving the period back would make the job miss it.
    */
-  #isStarting(lock: string, token: number): boolean {
+  #isCommitted(lock: string, token: number): boolean {
     return this.#lastRunOf(lock)?.token === token || this.#pendingWrites.has(`${lock} ${token}`);
   }
 
@@ -277,25 +280,25 @@ export class PeriodicJobs {
     previousAtS: number | undefined,
   ): Pick<LeaseNotHeldJson, 'reason' | 'cause' | 'isProvisional'> | null {
     const { clock, view, compareClock } = this.#deps;
-    const nowMs = clock.wallClockMs(clock.nowMs());
+    const wallClockMs = clock.wallClockMs(clock.nowMs());
     const toleranceMs = Math.max(CLOCK_TOLERANCE_MS_MIN, 1000 * period.lengthS);
     const last = this.#lastRunOf(lock);
-    if (token !== null && this.#isStarting(lock, token)) return null;
+    if (token !== null && this.#isCommitted(lock, token)) return null;
     if (
       last !== undefined &&
-      (hasAlreadyRun(last.period, period, nowMs / 1000) ||
+      (hasAlreadyRun(last.period, period, wallClockMs / 1000) ||
         isRescheduledRun(last, period, previousAtS))
     ) {
       const holder = this.#recentHolderOf(lock, last, GIVE_BACK_MS);
       if (holder !== null) {
         return { reason: `${holder} is starting the job with the lock ${lock}`, cause: 'deciding' };
       }
-      const beganMs = 1000 * unixStartOf(last.period);
+      const lastStartMs = 1000 * unixStartOf(last.period);
       // If the last run is in the future, most clocks must have been wrong when it started. We say
       // so, because "already run" would hide that the job is stuck.
-      if (beganMs > nowMs + toleranceMs) {
+      if (lastStartMs > wallClockMs + toleranceMs) {
         return {
-          reason: `the last run of the job with the lock ${lock} was at ${formatTime(beganMs)}, which is in the future`,
+          reason: `the last run of the job with the lock ${lock} was at ${formatTime(lastStartMs)}, which is in the future`,
           cause: 'clock-skew',
         };
       }
@@ -305,7 +308,7 @@ export class PeriodicJobs {
       const { leaseMs, stopMs, lagMs } = view().timings;
       const isProvisional = this.#recentHolderOf(lock, last, 2 * leaseMs + stopMs + lagMs) !== null;
       return {
-        reason: `the job with the lock ${lock} has already run in this period, which began at ${formatTime(beganMs)}`,
+        reason: `the job with the lock ${lock} has already run in this period, which began at ${formatTime(lastStartMs)}`,
         cause: 'already-run',
         ...(isProvisional && { isProvisional }),
       };
@@ -322,22 +325,22 @@ export class PeriodicJobs {
 
     const startMs = 1000 * unixStartOf(period);
     // Refuse a future period, or a program could claim next month's and block the job until then.
-    if (startMs > nowMs + CLOCK_TOLERANCE_MS_MIN) {
+    if (startMs > wallClockMs + CLOCK_TOLERANCE_MS_MIN) {
       return {
-        reason: `this period only begins at ${formatTime(startMs)}, and the clock of ${view().name} says ${formatTime(nowMs)}`,
+        reason: `this period only begins at ${formatTime(startMs)}, and the clock of ${view().name} says ${formatTime(wallClockMs)}`,
         cause: 'clock-skew',
       };
     }
     // Our own clock may be ahead too, so we compare it with those of other hosts.
-    const other = compareClock(toleranceMs);
-    if (other === null) return null;
-    if (other === 'unknown') {
+    const differingClock = compareClock(toleranceMs);
+    if (differingClock === null) return null;
+    if (differingClock === 'unknown') {
       return {
         reason: `${view().name} is comparing its clock with the other hosts`,
         cause: 'deciding',
       };
     }
-    const reason = `the clock of this host says ${formatTime(nowMs)}, and the clock of ${other.name} says ${formatTime(nowMs + other.aheadMs)}`;
+    const reason = `the clock of this host says ${formatTime(wallClockMs)}, and the clock of ${differingClock.name} says ${formatTime(wallClockMs + differingClock.aheadMs)}`;
     return { reason, cause: 'clock-skew' };
   }
 
@@ -360,10 +363,10 @@ export class PeriodicJobs {
     if (entries.length + this.#pendingWrites.size < jobsMax) return null;
     const nowS = clock.wallClockMs(clock.nowMs()) / 1000;
     const newestS = Math.max(period.startS, this.#newestSettledStartS());
-    const jobs = entries.filter(({ untilS }) => untilS > Math.min(nowS, newestS));
-    if (jobs.length + this.#pendingWrites.size < jobsMax) return null;
-    if (jobs.some(({ name, untilS }) => name === lock && untilS > nowS)) return null;
-    if (token !== null && this.#isStarting(lock, token)) return null;
+    const unexpired = entries.filter(({ untilS }) => untilS > Math.min(nowS, newestS));
+    if (unexpired.length + this.#pendingWrites.size < jobsMax) return null;
+    if (unexpired.some(({ name, untilS }) => name === lock && untilS > nowS)) return null;
+    if (token !== null && this.#isCommitted(lock, token)) return null;
     return {
       reason: `programs may register ${jobsMax} periodic jobs at most. To make room: quorate locks forget NAME`,
     };
@@ -376,13 +379,16 @@ export class PeriodicJobs {
   #newestSettledStartS(): number {
     const view = this.#deps.view();
     const version = view.clusterState?.version ?? 0;
-    if (this.#newestSettled?.version !== version) {
+    if (this.#newestSettledCache?.version !== version) {
       const settled = view
         .entries('period')
         .filter(({ name }) => view.holdersOf(name).holders.length === 0);
-      this.#newestSettled = { version, sinceS: Math.max(...settled.map(({ sinceS }) => sinceS)) };
+      this.#newestSettledCache = {
+        version,
+        sinceS: Math.max(...settled.map(({ sinceS }) => sinceS)),
+      };
     }
-    return this.#newestSettled.sinceS;
+    return this.#newestSettledCache.sinceS;
   }
 
   /**
@@ -391,10 +397,10 @@ export class PeriodicJobs {
   #recentHolderOf(lock: string, last: LastRun, withinMs: number): string | null {
     const nowMs = this.#deps.clock.nowMs();
     const { holders } = this.#deps.view().holdersOf(lock);
-    const starter = holders.find(
+    const holder = holders.find(
       ({ token, since }) => token === last.token && since !== null && nowMs - since < withinMs,
     );
-    return starter?.name ?? null;
+    return holder?.name ?? null;
   }
 
   #lastRunOf(lock: string): LastRun | undefined {
@@ -411,7 +417,7 @@ function isRescheduledRun(last: LastRun, period: Period, previousAtS: number | u
   );
 }
 
-function expectationOf(run: LastRun | undefined): { expectedAt?: string } {
+function expectedAtField(run: LastRun | undefined): { expectedAt?: string } {
   return run?.nextAtS === undefined ? {} : { expectedAt: rfc3339(1000 * run.nextAtS) };
 }
 

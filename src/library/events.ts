@@ -34,19 +34,19 @@ type EventsClient = Pick<Client, 'members' | 'events'>;
  * `closing`.
  */
 export function followEvents<Type extends EventType>(
-  source: EventsClient,
+  client: EventsClient,
   { since, types, signal }: EventsFilter<Type>,
   closing: AbortSignal,
 ): AsyncGenerator<ClusterEvent<Type | 'lost'>, void, undefined> {
   // Ask for the current event id now, outside the generator. A generator does nothing until it is
   // first read, so the caller would miss the events before its loop begins. If no agent is running,
   // this request fails, and the first read throws.
-  const startRequest = anySignal(closing, signal);
-  const startAfterId = source
-    .members({}, startRequest.signal)
+  const requestAbort = anySignal(closing, signal);
+  const startAfterId = client
+    .members({}, requestAbort.signal)
     .then(({ eventId }) => since ?? eventId);
-  startAfterId.then(startRequest.unlink, startRequest.unlink);
-  return streamEvents(source, startAfterId, new Set<EventType>(types), [
+  startAfterId.then(requestAbort.unlink, requestAbort.unlink);
+  return streamEvents(client, startAfterId, new Set<EventType>(types), [
     closing,
     signal,
   ]) as AsyncGenerator<ClusterEvent<Type | 'lost'>, void, undefined>;
@@ -57,7 +57,7 @@ export function followEvents<Type extends EventType>(
  * temporarily. An empty `types` means all types.
  */
 async function* streamEvents(
-  source: EventsClient,
+  client: EventsClient,
   startAfterId: Promise<number>,
   types: ReadonlySet<EventType>,
   signals: Signals,
@@ -72,7 +72,7 @@ async function* streamEvents(
       try {
         // We filter here rather than in the agent, so that `since` also advances past the events
         // that the caller doesn't want.
-        for await (const event of source.events({ since, signal })) {
+        for await (const event of client.events({ since, signal })) {
           since = event.id;
           if (types.size === 0 || types.has(event.type) || event.type === 'lost') yield event;
         }

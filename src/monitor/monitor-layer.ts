@@ -7,7 +7,7 @@ import type { Notifier } from '../base/notifier.ts';
 import type { Hooks } from './hooks/hooks.ts';
 import { collectMetrics } from './metrics/agent-metrics.ts';
 import type { MonitorHandle } from './monitor-handle.ts';
-import { createParts, type LowerParts } from './parts.ts';
+import { createMonitorParts, type JobAndServiceParts } from './parts.ts';
 import { sharePause } from './problems/pauses.ts';
 import { createProblems, droppedPackets } from './problems/problem-sources.ts';
 
@@ -28,11 +28,11 @@ export interface MonitorLayer
 export function createMonitorLayer(
   startup: Startup,
   components: Components,
-  lowerParts: LowerParts,
+  jobAndServiceParts: JobAndServiceParts,
   started: Notifier,
 ): MonitorLayer {
   const { core } = components;
-  const parts = createParts(startup, components, lowerParts);
+  const parts = createMonitorParts(startup, components, jobAndServiceParts);
   const { problems, connections } = createProblems(startup, components, parts);
   core.pauses.subscribe(() => sharePause(core.context));
   core.recorder.subscribe((event) => {
@@ -44,14 +44,14 @@ export function createMonitorLayer(
 
   let loggedCounts: ReadonlyMap<string, number> = new Map();
   const logDroppedPackets = (): void => {
-    const dropped = droppedPackets(startup, components, parts);
-    const increases = [...dropped]
+    const dropCounts = droppedPackets(startup, components, parts);
+    const increases = [...dropCounts]
       .map(([reason, count]) => [reason, count - (loggedCounts.get(reason) ?? 0)] as const)
       .filter(([, count]) => count > 0);
     if (increases.length > 0) {
       core.context.logger.debug(Object.fromEntries(increases), 'packets-dropped');
     }
-    loggedCounts = dropped;
+    loggedCounts = dropCounts;
   };
   const pollAfter = (ms: number): void => {
     core.polling.after(ms, () => {
@@ -61,8 +61,8 @@ export function createMonitorLayer(
     });
   };
   started.subscribe(() => {
-    problems.begin();
-    connections.begin();
+    problems.start();
+    connections.start();
     pollAfter(POLL_INTERVAL_MS.first);
   });
 

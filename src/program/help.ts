@@ -18,14 +18,14 @@ type LoadCommands = (names: readonly string[]) => Promise<CommandModule[]>;
  * them from commands.ts would create an import cycle.
  */
 export function helpCommand(
-  commands: readonly string[],
+  commandNames: readonly string[],
   loadCommands: LoadCommands,
 ): CommandModule {
   return defineCommand({
     command: 'help [words..]',
     describe: 'Look up a word, or show a page of the manual',
     builder,
-    handler: (args) => printHelp(args, commands, loadCommands),
+    handler: (args) => printHelp(args, commandNames, loadCommands),
   });
 }
 
@@ -41,7 +41,7 @@ const builder = (yargs: Argv) =>
 
 async function printHelp(
   { io, words = [] }: Args<typeof builder>,
-  commands: readonly string[],
+  commandNames: readonly string[],
   loadCommands: LoadCommands,
 ): Promise<number> {
   const topic = words.join(' ');
@@ -51,7 +51,7 @@ async function printHelp(
   // scripts/build.mjs uses this unlisted topic to generate the man page.
   if (topic === 'man') {
     const helpTexts = await Promise.all(
-      commands.map(async (name) => [name, await helpOf(name)] as const),
+      commandNames.map(async (name) => [name, await helpOf(name)] as const),
     );
     io.out.write(manPage(helpTexts, manualPages()));
     return EXIT.done;
@@ -60,8 +60,8 @@ async function printHelp(
   const pages = manualPages();
   const page = pages.get(topic);
   if (page !== undefined) io.out.write(renderPage(page));
-  else if (commands.includes(topic)) io.out.write(await helpOf(topic));
-  else io.out.write(explain(topic, pages, commands));
+  else if (commandNames.includes(topic)) io.out.write(await helpOf(topic));
+  else io.out.write(explain(topic, pages, commandNames));
   return EXIT.done;
 }
 
@@ -72,14 +72,14 @@ async function printHelp(
 function explain(
   word: string,
   pages: ReadonlyMap<string, string>,
-  commands: readonly string[],
+  commandNames: readonly string[],
 ): string {
   const sections = sectionsOf(pages);
   const text = lookUp(word, sections);
   if (text !== null) return text;
 
   const names = sections.flatMap(({ entries }) => entries.flatMap((entry) => entry.names));
-  const suggestion = nearest(word, [...pages.keys(), ...commands, ...names]);
+  const suggestion = nearest(word, [...pages.keys(), ...commandNames, ...names]);
   const guess = suggestion === null ? '' : `did you mean: quorate help ${suggestion}? `;
   const hint = `${guess}topics: ${[...pages.keys()].join(', ')}`;
   throw new Failure(EXIT.usage, `the manual does not mention '${word}'`, hint);

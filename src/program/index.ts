@@ -4,7 +4,7 @@ import { internalErrorText } from '../cli/crash.ts';
 import { EXIT, failureOf } from '../cli/failure.ts';
 import { escapeText, type Io } from '../cli/output.ts';
 import { parse } from '../cli/parse.ts';
-import { withSocketInMessages } from '../cli/socket-in-hints.ts';
+import { withSocketFlagInHints } from '../cli/socket-in-hints.ts';
 import { COMMANDS, loadCommands } from './commands.ts';
 import { completeNames } from './help/complete-names.ts';
 
@@ -22,8 +22,8 @@ const HELP_WORDS = ['help', '--help', '-help', '-h'];
 /**
  * Runs the command that `argv` names, and returns its exit code. Errors are printed, not thrown.
  */
-export async function main(argv: readonly string[], plainIo: Io): Promise<number> {
-  const io = withSocketInMessages(plainIo, argv);
+export async function main(argv: readonly string[], baseIo: Io): Promise<number> {
+  const io = withSocketFlagInHints(baseIo, argv);
   try {
     if (argv.every((word) => HELP_WORDS.includes(word))) {
       const { commandList } = await import('./help/command-list.ts');
@@ -56,8 +56,8 @@ export async function main(argv: readonly string[], plainIo: Io): Promise<number
 function reportError(error: unknown, io: Io): number {
   const failure = failureOf(error);
   if (failure !== null) {
-    const steps = failure.hint === '' ? [] : failure.hint.split('\n');
-    const hint = steps.map((step) => `  → ${escapeText(step)}\n`).join('');
+    const hintLines = failure.hint === '' ? [] : failure.hint.split('\n');
+    const hint = hintLines.map((step) => `  → ${escapeText(step)}\n`).join('');
     // Escape each line separately, to preserve the line breaks.
     io.err.write(`quorate: ${failure.message.split('\n').map(escapeText).join('\n')}\n${hint}`);
     return failure.exitCode;

@@ -95,7 +95,7 @@ export class AgentStateMachine {
   }
 
   /** The most recent fence, even if it is over or happened to an earlier process. */
-  get fence(): FenceView | null {
+  get lastFence(): FenceView | null {
     return this.#lastFence;
   }
 
@@ -134,7 +134,7 @@ export class AgentStateMachine {
   }
 
   /** The state as users see it, which is coarser than `State`. */
-  get reported(): AgentStateJson {
+  get userFacing(): AgentStateJson {
     const state = this.#state;
     if (state.kind === 'exited') return 'left';
     if (this.departure !== null) return 'leaving';

@@ -27,7 +27,7 @@ export class ClusterAge {
   #ageMs: number;
   /** The Unix time at which the age was last advanced, or null if it never was. */
   #atWallMs: number | null;
-  #lastStep: { readonly now: number; readonly bootMs: number } | null = null;
+  #lastAdvance: { readonly now: number; readonly bootMs: number } | null = null;
 
   constructor(stored: StoredAge | null) {
     this.#ageMs = stored?.ms ?? 0;
@@ -45,13 +45,13 @@ export class ClusterAge {
   /** Adds the time since the previous call. The first call adds the agent's downtime instead. */
   advance(now: number, bootMs: number, wallMs: number): void {
     if (isEstablished(this.#ageMs)) return;
-    const last = this.#lastStep;
+    const last = this.#lastAdvance;
     // `now` stands still during a suspend, so we also consult the coarser `bootMs`, which doesn't.
     this.#ageMs +=
       last === null
         ? this.#downtimeMs(wallMs)
         : Math.max(now - last.now, bootMs - last.bootMs - CLOCK_RESOLUTION_MS);
-    this.#lastStep = { now, bootMs };
+    this.#lastAdvance = { now, bootMs };
     this.#atWallMs = wallMs;
   }
 

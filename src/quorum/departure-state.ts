@@ -44,7 +44,7 @@ export class Departure {
     return this.#hadVote;
   }
 
-  recordVote(): void {
+  markHadVote(): void {
     this.#hadVote = true;
   }
 

@@ -45,7 +45,7 @@ export class DiskWrites {
   }
 
   /** Makes the next write store a count of 0, so that no agent starts from this state again. */
-  markAbandoned(): void {
+  markRetired(): void {
     this.writeCount = 0;
     this.stopCounting();
   }

@@ -2,7 +2,7 @@
 // mistake here, where we can tell the user. network/wire/ validates what others send us.
 
 import type { Refusal } from '../base/pure/refusal.ts';
-import { utf8Bytes, validateEncoding } from '../base/pure/text.ts';
+import { utf8ByteLength, validateEncoding } from '../base/pure/text.ts';
 import { LIMITS, type MemberInfo, NAME_PATTERN } from './message.ts';
 
 /** Returns what is wrong with the name or the zone, or null if both are valid. */
@@ -11,9 +11,9 @@ export function validateInfo(info: MemberInfo): Refusal {
   return validateText('the zone', info.meta.zone, LIMITS.zoneLengthMax);
 }
 
-function validateText(what: string, text: string, bytesMax: number): Refusal {
+function validateText(label: string, text: string, bytesMax: number): Refusal {
   const problem = validateEncoding(text);
-  if (problem !== null) return `${what} ${problem}`;
-  const bytes = utf8Bytes(text);
-  return bytes > bytesMax ? `${what} has ${bytes} bytes, ${bytesMax} is the maximum` : null;
+  if (problem !== null) return `${label} ${problem}`;
+  const bytes = utf8ByteLength(text);
+  return bytes > bytesMax ? `${label} has ${bytes} bytes, ${bytesMax} is the maximum` : null;
 }

@@ -18,15 +18,15 @@ export class VisibleVoters {
   readonly #list: MemberList;
   /** The number of voters according to each *working* (live and unfenced) voter, by name. */
   readonly #countByVoter = new Map<string, number>();
-  #isNeeded = false;
+  #hasSeenGossipOnlyHost = false;
 
   constructor(list: MemberList) {
     this.#list = list;
   }
 
   /** Until this is true, voters needn't gossip their count. */
-  get isNeeded(): boolean {
-    return this.#isNeeded;
+  get hasSeenGossipOnlyHost(): boolean {
+    return this.#hasSeenGossipOnlyHost;
   }
 
   /** Whether we see more than half of the voters working, going by the highest gossiped count. */
@@ -36,7 +36,7 @@ export class VisibleVoters {
 
   /** Call this for each member that was added, changed or removed, but not for a mere heartbeat. */
   update({ info: { name, meta } }: Member): void {
-    this.#isNeeded ||= meta.isGossipOnly;
+    this.#hasSeenGossipOnlyHost ||= meta.isGossipOnly;
     // After a restart, the list can have several processes with one name.
     const voter = this.#list.named(name).find(isWorkingVoter);
     if (voter === undefined) this.#countByVoter.delete(name);

@@ -84,14 +84,14 @@ export interface HostFeatures {
   /** The program that makes the kernel kill the command when `run` dies, or null if missing. */
   readonly deathSignalTool: string | null;
   /** The parent of the commands' cgroups, or null if we can't create cgroups. */
-  readonly cgroup: string | null;
+  readonly parentCgroup: string | null;
   readonly kernelFence: KernelFence;
 }
 
 export function findHostFeatures(): HostFeatures {
   return {
     deathSignalTool: findDeathSignalTool(),
-    cgroup: findCgroup(),
+    parentCgroup: findParentCgroup(),
     kernelFence: new KernelFence(),
   };
 }
@@ -108,7 +108,7 @@ function findDeathSignalTool(): string | null {
  * Returns our own cgroup if we can create cgroups under it. That depends on owners, mounts and
  * controllers, so we simply try.
  */
-function findCgroup(): string | null {
+function findParentCgroup(): string | null {
   try {
     const [, root = '', mountedAt = ''] =
       /^\S+ \S+ \S+ (\S+) (\S+) .* - cgroup2 /m.exec(
@@ -174,15 +174,15 @@ try { process.kill(-session, 'SIGKILL'); } catch {}
 require('node:child_process').spawnSync('/bin/sh', ['-c', ${JSON.stringify(KILL_SCRIPT)}], { stdio: 'ignore' });`;
 
 /** Returns a function that starts the program in a new group each time it is called. */
-export function childStarter(
+export function createChildStarter(
   program: string,
   args: readonly string[],
   features: HostFeatures,
 ): StartChild {
-  const { deathSignalTool, cgroup, kernelFence } = features;
+  const { deathSignalTool, parentCgroup, kernelFence } = features;
   const launcher = deathSignalTool === null ? [] : [deathSignalTool, '--pdeathsig', 'KILL', '--'];
   return (env, context) => {
-    const words = [
+    const argv = [
       ...launcher,
       '/bin/sh',
       '-c',
@@ -193,9 +193,9 @@ export function childStarter(
       ...args,
     ];
     return new CommandGroup(
-      words,
+      argv,
       env,
-      cgroup === null ? null : newCgroupPath(cgroup),
+      parentCgroup === null ? null : newCgroupPath(parentCgroup),
       kernelFence,
       context,
     );
@@ -288,7 +288,7 @@ class CommandGroup implements ChildGroup {
       let fenceAttached: Promise<unknown> | null = null;
       if (this.#cgroup !== null) {
         mkdirSync(this.#cgroup);
-        fenceAttached = this.#kernelFence.cover(this.#cgroup, this.#context.leaseLeftMs);
+        fenceAttached = this.#kernelFence.attach(this.#cgroup, this.#context.leaseLeftMs);
       }
       this.#guard = new DeadlineGuard({
         killScript: KILL_SCRIPT,
@@ -318,11 +318,11 @@ class CommandGroup implements ChildGroup {
     if (RELOAD_SIGNALS.has(name)) return this.#signalMainProcess(pid, name);
     if (name === 'SIGTERM') this.#areOthersOwedSigterm = false;
     if (name === 'SIGKILL') this.#killCgroup();
-    const living = this.#processes().filter(({ isDead }) => !isDead);
+    const living = this.#listProcesses().filter(({ isDead }) => !isDead);
     // Signal whole process groups, which also catches processes that are being forked right now.
-    for (const group of new Set([pid, ...living.map(({ group }) => group)])) {
+    for (const processGroup of new Set([pid, ...living.map(({ processGroup: group }) => group)])) {
       try {
-        process.kill(-group, name);
+        process.kill(-processGroup, name);
       } catch {
         // The process group is empty, or belongs to another user. `isGone` tells the two apart.
       }
@@ -372,7 +372,7 @@ class CommandGroup implements ChildGroup {
     if (this.#readCgroupFile('cgroup.events').includes('populated 1')) return false;
     const survivor = this.#survivorPid === null ? null : readProcess(this.#survivorPid);
     if (survivor !== null && survivor.session === pid && !survivor.isDead) return false;
-    const processes = this.#processes();
+    const processes = this.#listProcesses();
     this.#survivorPid = processes.find(({ isDead }) => !isDead)?.pid ?? null;
     // Zombies count as gone. They are harmless, and stay forever if a container's PID 1 doesn't
     // reap them.
@@ -389,7 +389,7 @@ class CommandGroup implements ChildGroup {
   }
 
   names(): readonly string[] {
-    const living = this.#processes().filter(({ isDead }) => !isDead);
+    const living = this.#listProcesses().filter(({ isDead }) => !isDead);
     return [...new Set(living.map(({ name }) => name))];
   }
 
@@ -399,7 +399,7 @@ class CommandGroup implements ChildGroup {
   }
 
   release(): void {
-    this.#guard?.end();
+    this.#guard?.dismiss();
     if (this.#cgroup === null) return;
     this.#kernelFence.release(this.#cgroup);
     try {
@@ -434,7 +434,7 @@ class CommandGroup implements ChildGroup {
    * Lists the processes in the command's cgroup or session, some of them twice. Without Linux's
    * /proc, the list is empty.
    */
-  #processes(): ProcessInfo[] {
+  #listProcesses(): ProcessInfo[] {
     if (process.platform !== 'linux') return [];
     const session = this.#child.pid;
     const inCgroup = readProcesses(this.#readCgroupFile('cgroup.procs').split('\n'));
@@ -463,7 +463,7 @@ function isCgroupGoneError(error: unknown): boolean {
 interface ProcessInfo {
   readonly pid: string;
   readonly name: string;
-  readonly group: number;
+  readonly processGroup: number;
   readonly session: number;
   readonly isDead: boolean;
 }
@@ -483,7 +483,7 @@ function readProcess(pid: string): ProcessInfo | null {
     return {
       pid,
       name: stat.slice(stat.indexOf('(') + 1, stat.lastIndexOf(')')),
-      group: Number(group),
+      processGroup: Number(group),
       session: Number(session),
       isDead: state === 'Z' || state === 'X',
     };

@@ -56,7 +56,7 @@ export function msSince(since: Instant, clocks: Clocks): number {
 
 export class Deadline {
   #sentAt: Instant | null = null;
-  #remainingMs = 0;
+  #durationMs = 0;
 
   /**
    * Returns the time left: negative once the deadline has passed, and −∞ before the first lease.
@@ -64,7 +64,7 @@ export class Deadline {
   leftMs(now: Instant): number {
     return this.#sentAt === null
       ? Number.NEGATIVE_INFINITY
-      : this.#remainingMs - msBetween(this.#sentAt, now);
+      : this.#durationMs - msBetween(this.#sentAt, now);
   }
 
   /**
@@ -73,6 +73,6 @@ export class Deadline {
   extend(sentAt: Instant, remainingMs: number, now: Instant): void {
     if (remainingMs - msBetween(sentAt, now) <= this.leftMs(now)) return;
     this.#sentAt = sentAt;
-    this.#remainingMs = remainingMs;
+    this.#durationMs = remainingMs;
   }
 }

@@ -7,7 +7,7 @@ import { escapeText, type Io } from '../cli/output.ts';
 const BRIEF_WAIT_MS = 1000;
 
 /** Prints why the command has to wait, whenever the reason changes. */
-export class Notices {
+export class WaitNotices {
   readonly #io: Io;
   /** The latest reason, for the error message after a timeout. */
   lastReason = '';
@@ -33,7 +33,7 @@ export class Notices {
     if (summary === this.lastReason) return;
     this.lastReason = summary;
     this.lastHint = isFailure ? reason.hint : null;
-    this.discard();
+    this.cancelPending();
 
     const print = (): void => {
       const hint = isFailure ? reason.hint : plainHint;
@@ -47,7 +47,7 @@ export class Notices {
   }
 
   /** Drops a reason that hasn't been printed yet. */
-  discard(): void {
+  cancelPending(): void {
     clearTimeout(this.#timer);
   }
 }

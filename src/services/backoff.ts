@@ -37,7 +37,7 @@ export class Backoff {
   }
 
   /** Counts a failed turn, and returns how long to pause after it. */
-  beginPause(): number {
+  nextPauseMs(): number {
     this.#pauseCount += 1;
     return PAUSES_MS[Math.min(this.#pauseCount, PAUSES_MS.length) - 1]!;
   }

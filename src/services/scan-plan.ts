@@ -45,16 +45,16 @@ export function planScan(scanned: readonly ScannedFile[]): ScanPlan {
   const toRefuse: Conflict[] = [];
   const toApplyAtOnce: ServiceFile[] = [];
   const toCheck: ServiceFile[] = [];
-  const filesUsing = namesByResource(scanned);
+  const namesUsing = namesByResource(scanned);
   for (const { name, file, toApply, isRunning } of scanned) {
     // Each file has its own lock, so two hosts could use a unit or address that two files share. We
     // refuse both files, except one whose service is already running here.
-    const shared = exclusiveResources(file).find(
-      (resource) => filesUsing.get(resource)!.length > 1,
+    const sharedResource = exclusiveResources(file).find(
+      (resource) => namesUsing.get(resource)!.length > 1,
     );
-    if (shared !== undefined && !isRunning) {
-      const rivals = filesUsing.get(shared)!.filter((other) => other !== name);
-      toRefuse.push({ name, resource: shared, rivals });
+    if (sharedResource !== undefined && !isRunning) {
+      const rivals = namesUsing.get(sharedResource)!.filter((other) => other !== name);
+      toRefuse.push({ name, resource: sharedResource, rivals });
     } else if (toApply !== null && isRunning) {
       toApplyAtOnce.push(toApply);
     } else if (toApply !== null) {

@@ -73,7 +73,7 @@ export class ServiceEntry {
   }
 
   /** The unit of the active service, or null. It can differ from `file.unit` after an edit. */
-  get runningUnit(): string | null {
+  get activeUnit(): string | null {
     return this.#service?.isActive ? this.#service.file.unit : null;
   }
 
@@ -142,7 +142,7 @@ export class ServiceEntry {
    * Remembers the old name if this new file has the same settings as a file that was just
    * `removed`.
    */
-  inheritNames(removed: readonly ServiceEntry[]): void {
+  detectRename(removed: readonly ServiceEntry[]): void {
     const hash = this.#file?.hash;
     if (hash === undefined) return;
     this.#otherNames = removed.filter(({ file }) => file?.hash === hash).map(({ name }) => name);

@@ -10,7 +10,7 @@ import type { Argv } from 'yargs';
 import type { ConfigJson } from '../api-types.ts';
 import { EXIT } from '../cli/failure.ts';
 import { withAgent } from '../cli/find-agent.ts';
-import { table } from '../cli/layout.ts';
+import { formatTable } from '../cli/layout.ts';
 import { escapeText, type Io, jsonLine } from '../cli/output.ts';
 import { type CommandLine, defineCommand } from '../cli/parse.ts';
 import {
@@ -46,7 +46,7 @@ export const commands = [
       const settings = args.running
         ? await runningSettings(args, io)
         : optionsAtNextStart(args, io, 'dev' in args && args.dev === true ? '' : SETTINGS_FILE)
-            .settings;
+            .settingsForDisplay;
       if (args.json) {
         io.out.write(jsonLine({ settings }));
         return EXIT.done;
@@ -58,7 +58,7 @@ export const commands = [
         { text: from },
         { text: valueText(value) },
       ]);
-      io.out.write(table(io, ['SETTING', 'FROM', 'VALUE'], rows));
+      io.out.write(formatTable(io, ['SETTING', 'FROM', 'VALUE'], rows));
       return EXIT.done;
     },
   }),

@@ -50,7 +50,7 @@ export const builder = (yargs: Argv) =>
 
 export async function handler(args: Args<typeof builder>): Promise<number> {
   const { io } = args;
-  const seed = args.host === undefined ? null : seedOf(args.host);
+  const seed = args.host === undefined ? null : parseHostArgument(args.host);
   requireRootAndSystemd(io, 'up');
 
   // Naming one of our own addresses means "be the first host, and use this address".
@@ -82,11 +82,11 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   // Its agent will join them, so don't announce it as the first host of a new cluster.
   const joinTarget =
     peer ?? (seed === null && existing.clusterId === null ? peerFromSettings() : null);
-  return await new JoinProgress(args, joinTarget, existing).finish();
+  return await new JoinProgress(args, joinTarget, existing).waitAndReport();
 }
 
 /** Validates the command's `host` argument, and returns it as a seed without the default port. */
-function seedOf(text: string): string {
+function parseHostArgument(text: string): string {
   const parsed = parseSeed(text);
   if (parsed.kind === 'invalid') throw new Failure(EXIT.usage, `up: ${parsed.reason}`, parsed.hint);
   return shortSeed(parsed.value);

@@ -154,13 +154,13 @@ describe('a program with many leases', () => {
   test('has its closed connections handled one per turn', async () => {
     const { open, agent } = await serveLeases();
     const connections = Array.from({ length: 50 }, () => open(LEASE));
-    await until(() => agent.leases.count === 50);
+    await until(() => agent.leases.clientCount === 50);
 
     for (const { socket } of connections) socket.destroy();
 
-    for (let count = 50; count > 0; count = agent.leases.count) {
+    for (let count = 50; count > 0; count = agent.leases.clientCount) {
       await setImmediate();
-      expect(count - agent.leases.count).toBeLessThanOrEqual(1);
+      expect(count - agent.leases.clientCount).toBeLessThanOrEqual(1);
     }
   });
 

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { findCommand } from '../../src/cli/find-program.ts';
+import { findStartableProgram } from '../../src/cli/find-program.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
 test.each([
@@ -18,5 +18,5 @@ test.each([
 ])('a script that begins with %j is %s', (text, kind) => {
   const path = join(temporaryDir(), 'script');
   writeFileSync(path, text, { mode: 0o755 });
-  expect(findCommand(path, undefined).kind).toBe(kind);
+  expect(findStartableProgram(path, undefined).kind).toBe(kind);
 });

@@ -5,16 +5,16 @@ import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { TAG_TTL_MS } from '../../src/api-types.ts';
-import { reportLockName } from '../../src/library/locks/lock-source.ts';
+import { nameOfReportLock } from '../../src/library/locks/lock-source.ts';
 import { TAG_LIMITS } from '../../src/membership/values/tags.ts';
 import { NAMESPACES } from '../../src/quorum/cluster-state-types.ts';
 import { LIMITS } from '../../src/quorum/message.ts';
 import { SERVICE_LIMITS } from '../../src/services/service-types.ts';
-import { readPage } from '../support/markdown.ts';
+import { parsePage } from '../support/markdown.ts';
 import { root } from '../support/root.ts';
 
 test('the table of capacities agrees with the source', () => {
-  const rows = readPage(source('manual/reference.md')).rows('Capacity');
+  const rows = parsePage(source('manual/reference.md')).rows('Capacity');
   const documented = Object.fromEntries(rows.map(([name, maximum]) => [name, numbersIn(maximum!)]));
   const tagBudget = (name: string): number => constant('agent/tags/change-budget.ts', name);
 
@@ -37,7 +37,7 @@ test('the table of capacities agrees with the source', () => {
       constant('jobs/job-routes.ts', 'PROGRAM_JOBS_MAX'),
     ],
     "Characters in a library job's name": [
-      LIMITS.nameLengthMax - reportLockName('', 'missed').length,
+      LIMITS.nameLengthMax - nameOfReportLock('', 'missed').length,
     ],
     'Tags per host, published or not': [TAG_LIMITS.countMax, TAG_LIMITS.totalBytesMax],
     'Bytes in a tag': [TAG_LIMITS.nameLengthMax, TAG_LIMITS.valueBytesMax],

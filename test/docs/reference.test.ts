@@ -18,13 +18,13 @@ import { DROP_REASONS } from '../../src/quorum/index.ts';
 import { SERVICE_STATES } from '../../src/services/service-types.ts';
 import { closedSchemas } from '../support/closed-schemas.ts';
 import { run } from '../support/fakes/cli.ts';
-import { readPage } from '../support/markdown.ts';
+import { parsePage } from '../support/markdown.ts';
 import { root } from '../support/root.ts';
 import { commandReference } from './command-reference.ts';
 
 const src = join(root, 'src');
 const read = (file: string): string => readFileSync(join(src, file), 'utf8');
-const reference = readPage(read('manual/reference.md'));
+const reference = parsePage(read('manual/reference.md'));
 const schemas = closedSchemas(JSON.parse(read('api/openapi.json')).components.schemas);
 const sources = readdirSync(src, { recursive: true, encoding: 'utf8' })
   .filter((file) => file.endsWith('.ts'))
@@ -111,7 +111,7 @@ describe('the reference', () => {
 
   test('has the columns of every piped table, in order', () => {
     const documented = reference.rows('Piped command').map(([, columns]) => columns);
-    const printed = tableHeaders(/\btable\(\s*io,/).map((header) => header.join(', '));
+    const printed = tableHeaders(/\bformatTable\(\s*io,/).map((header) => header.join(', '));
     expect(documented.sort()).toEqual(printed.sort());
   });
 

@@ -12,7 +12,7 @@ import { serviceJson } from '../support/data/services.ts';
 import { serve } from '../support/fakes/api-server.ts';
 import { run } from '../support/fakes/cli.ts';
 import { fakeAgent } from '../support/fakes/fake-agent.ts';
-import { readPage } from '../support/markdown.ts';
+import { parsePage } from '../support/markdown.ts';
 import { root } from '../support/root.ts';
 
 function clusterIn(
@@ -57,7 +57,7 @@ async function shownOn(
 }
 
 function sampleOf(page: string, beginning: string): string {
-  const { blocks } = readPage(readFileSync(join(root, page), 'utf8'));
+  const { blocks } = parsePage(readFileSync(join(root, page), 'utf8'));
   return blocks.find(({ language, text }) => language === 'text' && text.startsWith(beginning))!
     .text;
 }

@@ -7,7 +7,7 @@ import { readFileSync } from 'node:fs';
 import { createConnection, type NetConnectOpts, type Socket } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { connect } from '../../src/client/http-client.ts';
+import { createClient } from '../../src/client/http-client.ts';
 import { locksPath, readOnlyPath } from '../../src/client/sockets.ts';
 import { newLab } from '../support/agents/lab.ts';
 
@@ -46,7 +46,7 @@ test.each(['read-only socket', "applications' socket", 'HTTP port'] as const)(
       "applications' socket": { path: locksPath(n1.socketPath) },
       'HTTP port': { host: n1.host, port: 7947 },
     }[listener];
-    const root = connect(n1.socketPath);
+    const root = createClient(n1.socketPath);
     const beforeMb = peakMb(n1.pid);
 
     for (const { first, repeated } of FLOODS) {

@@ -198,7 +198,7 @@ export class ApiFuzzer {
     }
     if (field.startsWith('client')) return this.#clientId;
     if (field === 'id') return this.#pick(this.#keyIds);
-    if (path === '/v1/keys/add') return Buffer.from(this.#random.hex32()).toString('base64');
+    if (path === '/v1/keys/add') return Buffer.from(this.#random.hexId()).toString('base64');
     const isHost = field === 'to' || /members|drain|forget|voters|recover|partition/.test(path);
     return this.#pick(isHost ? HOSTS : LOCKS);
   }

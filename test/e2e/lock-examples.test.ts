@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { AgentProcess } from '../support/agents/fleet.ts';
 import { newLab } from '../support/agents/lab.ts';
-import { outputOf, startProgram } from '../support/programs/child.ts';
+import { captureOutput, startProgram } from '../support/programs/child.ts';
 import { root } from '../support/root.ts';
 import { temporaryDir } from '../support/temporary.ts';
 import {
@@ -144,7 +144,7 @@ class Project {
       process.kill(-child.pid!, 'SIGKILL');
       await once(child, 'close');
     });
-    this.#outputs.push(outputOf(child));
+    this.#outputs.push(captureOutput(child));
   }
 
   #locksWhere(matches: (workers: Worker[], slots: number) => boolean): string[] {

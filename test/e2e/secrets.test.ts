@@ -4,7 +4,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { connect } from '../../src/client/http-client.ts';
+import { createClient } from '../../src/client/http-client.ts';
 import { readOnlyPath } from '../../src/client/sockets.ts';
 import { ALL_SETTINGS } from '../../src/program/agent/settings.ts';
 import { optionSpecsOf } from '../../src/settings/table.ts';
@@ -43,7 +43,7 @@ test('no setting can put its text into a problem, an event or a metric', async (
   writeFileSync(path, '', { mode: 0o600 });
   const agent = await lab.start({ flags: ['--dev', '--config', path] });
   await agent.untilState('quorate');
-  const anybody = connect(readOnlyPath(agent.socketPath));
+  const anybody = createClient(readOnlyPath(agent.socketPath));
   const reloadCount = (): number => agent.stderr.match(/^quorate: (not )?reloaded/gm)?.length ?? 0;
 
   const reloadWith = async (text: string): Promise<void> => {

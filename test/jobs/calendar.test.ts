@@ -5,10 +5,10 @@
 
 import { Cron } from 'croner';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { overdueJobs } from '../../src/jobs/job-problems.ts';
+import { overdueJobProblems } from '../../src/jobs/job-problems.ts';
 import { type LockOrJob, periodAt } from '../../src/jobs/period.ts';
 import { PeriodicJobs } from '../../src/jobs/periodic-jobs.ts';
-import { lockTerms } from '../../src/library/locks/agent-lock-source.ts';
+import { toAgentRequest } from '../../src/library/locks/agent-lock-source.ts';
 import { Timetable } from '../../src/library/scheduled-jobs/timetable.ts';
 import { asMonotonic, type ClusterEntry } from '../../src/quorum/index.ts';
 import { runOptionsOf } from '../../src/run/run-command.ts';
@@ -67,7 +67,7 @@ function newJobs(wallClockMs: () => number) {
 function faultsOf(starts: readonly Start[], reportWithinMs: number): string[] {
   let nowMs = 0;
   const { jobs, view } = newJobs(() => nowMs);
-  const isOverdueIn = (ms: number): boolean => overdueJobs(view, nowMs + ms).length > 0;
+  const isOverdueIn = (ms: number): boolean => overdueJobProblems(view, nowMs + ms).length > 0;
 
   expect(starts.length).toBeGreaterThanOrEqual(120);
   return starts.flatMap(({ atMs, request: { name, atS, everyS, nextByS } }, i) => {
@@ -200,7 +200,7 @@ async function libraryStarts(when: string, zone: string): Promise<Start[]> {
     const { atMs } = value!;
     if (atMs >= UNTIL_MS) return starts;
     const options = { tick: new Date(atMs), nextByMs: timetable.nextDeadlineMs(atMs) };
-    starts.push({ atMs: Date.now(), request: lockTerms('job', options) });
+    starts.push({ atMs: Date.now(), request: toAgentRequest('job', options) });
   }
 }
 

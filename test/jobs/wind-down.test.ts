@@ -17,7 +17,7 @@ function stopMsAfter(exitCode: number | null): number {
   jobs.gateFor('backup', { startS: 0, lengthS: 60 }).onEnded({ slot: 1, token: 7 }, exitCode, null);
 
   let stopMs = Number.NaN;
-  jobs.whenReleased(() => {
+  jobs.whenReadyToStop(() => {
     stopMs = Date.now();
   });
   vi.runAllTimers();

@@ -9,7 +9,7 @@ import { tagKey } from '../../src/membership/index.ts';
 import { encode, PACKET_BYTES_MAX } from '../../src/network/wire/index.ts';
 import { GossipCluster } from '../simulator/membership/cluster.ts';
 import { everydayFleet, onTwoCores, play } from '../simulator/membership/everyday.ts';
-import { crashMs, median } from '../simulator/membership/figures.ts';
+import { measureCrashMs, median } from '../simulator/membership/figures.ts';
 
 test.for([
   ['a fifth withdraw a tag', 300, 2000],
@@ -61,7 +61,7 @@ test('a host that was slow a minute ago is suspected almost as soon as any other
     cluster.run(20_000);
     cluster.network.latencyMs = 0;
     cluster.run(20_000);
-    return crashMs(cluster);
+    return measureCrashMs(cluster);
   });
   expect(median(times)).toBeLessThan(6500);
 });

@@ -6,10 +6,10 @@ import { expect, test } from 'vitest';
 import { PROFILES, type ProfileName } from '../../src/base/pure/timings.ts';
 import { GossipCluster } from '../simulator/membership/cluster.ts';
 import {
-  crashMs,
+  measureCrashMs,
+  measurePartition,
+  measurePauseUntilSuspectMs,
   median,
-  partition,
-  pauseUntilSuspectMs,
 } from '../simulator/membership/figures.ts';
 
 const SEEDS = Array.from({ length: 40 }, (_, i) => i + 1);
@@ -25,28 +25,28 @@ test.for([
   ['lan', 700],
   ['wan', 2200],
 ] as const)('with %s, a pause of %i ms makes nobody suspect', ([profile, pauseMs]) => {
-  const times = SEEDS.map((seed) => pauseUntilSuspectMs(settled(profile, seed)));
+  const times = SEEDS.map((seed) => measurePauseUntilSuspectMs(settled(profile, seed)));
   expect(Math.min(...times)).toBeGreaterThan(pauseMs);
 });
 
 test('running agents become more patient when the profile changes to wan', () => {
   const times = SEEDS.map((seed) => {
     const cluster = settled('lan', seed);
-    for (const { above } of cluster.hosts) above.timings = () => PROFILES.wan;
+    for (const { upperLayer } of cluster.hosts) upperLayer.timings = () => PROFILES.wan;
     cluster.run(1000);
-    return pauseUntilSuspectMs(cluster);
+    return measurePauseUntilSuspectMs(cluster);
   });
   expect(Math.min(...times)).toBeGreaterThan(2200);
 });
 
 test('with wan, everyone suspects a crashed host within 7.5 s, at the median', () => {
-  expect(median(SEEDS.map((seed) => crashMs(settled('wan', seed))))).toBeLessThan(7500);
+  expect(median(SEEDS.map((seed) => measureCrashMs(settled('wan', seed))))).toBeLessThan(7500);
 });
 
 // `quorate profile wan` and members.md say so.
 test('with wan, suspecting a crashed host takes about three times as long as with lan', () => {
   const medianMs = (profile: ProfileName): number =>
-    median(SEEDS.map((seed) => crashMs(settled(profile, seed))));
+    median(SEEDS.map((seed) => measureCrashMs(settled(profile, seed))));
   expect(medianMs('wan') / medianMs('lan')).toBeCloseTo(3, 0);
 });
 
@@ -63,7 +63,7 @@ test('with wan, a roll call waits for a host that is paused for six seconds', ()
 });
 
 test('with wan, both sides of a partition suspect only each other, and reunite', () => {
-  const { splitMs, healMs, falseCount } = partition(settled('wan', 1, 50), 10);
+  const { splitMs, healMs, falseCount } = measurePartition(settled('wan', 1, 50), 10);
   expect(splitMs).toBeLessThan(24_000);
   expect(healMs).toBeLessThan(9000);
   expect(falseCount).toBe(0);

@@ -11,7 +11,12 @@ import {
   type Member,
   MemberList,
 } from '../../src/membership/index.ts';
-import { GossipHost, gossipOnly, memberOf, newProcess } from '../simulator/membership/host.ts';
+import {
+  GossipHost,
+  memberOf,
+  newProcess,
+  upperLayerWithoutVoters,
+} from '../simulator/membership/host.ts';
 import { Scheduler } from '../simulator/world/scheduler.ts';
 
 const NAMES = ['A', 'B', 'C'];
@@ -62,7 +67,7 @@ class Story {
       return new LocalMember(id, nonce, { ...info, name }, asMonotonic(-30_000 * i));
     });
     this.hosts = processes.map((self, i) => {
-      const above = gossipOnly();
+      const above = upperLayerWithoutVoters();
       const list = new MemberList(self.incarnation, above);
       for (const other of processes) list.add(memberOf(other, 0));
       return new GossipHost(i, self, list, above, random.uint32(), 300 * i);

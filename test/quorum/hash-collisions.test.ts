@@ -34,9 +34,9 @@ function collidingNonces(ordinalA: number, ordinalB: number): [string, string] {
   };
   const random = new Random(1);
   for (let i = 0; i < 300_000; i++) {
-    const nonce = random.hex32();
+    const nonce = random.hexId();
     seen.set(lowHalf(ordinalA, nonce), nonce);
-    const mine = random.hex32();
+    const mine = random.hexId();
     const other = seen.get(lowHalf(ordinalB, mine));
     if (other !== undefined) return [other, mine];
   }

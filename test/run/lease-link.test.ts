@@ -50,7 +50,7 @@ test('a command does not start after the agent has been told that nothing is run
       onResult: () => {},
     }),
     withAgent: (work) => work({ socketPath }),
-    onTerms: () => {},
+    onTimings: () => {},
     onWaiting: () => {},
   });
 

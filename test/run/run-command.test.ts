@@ -21,7 +21,7 @@ import type { FakeLease } from '../support/fakes/fake-view.ts';
 import { heldLease, leasedView } from '../support/fakes/fake-view.ts';
 import {
   bundleChild,
-  outputOf,
+  captureOutput,
   signalTree,
   startChild,
   startProgram,
@@ -139,13 +139,13 @@ describe('run', () => {
     const words = ['--leader', '--', 'sh', '-c', command, 'sh', '--verbose'];
     expect(await runAt(path, words)).toEqual({ code: 7, out: '', err: '' });
     expect(readFileSync(out, 'utf8')).toBe(`n1 ${path} 12 --verbose\n`);
-    expect(agent.leases.count).toBe(0);
+    expect(agent.leases.clientCount).toBe(0);
   });
 
   test('waits for the lease, and prints the reason', async () => {
     const { path, lease, agent } = await agentWith({ remainingMs: 0, state: 'fenced' });
     const ran = runAt(path, ['--quorate', '--', 'sh', '-c', '[ -z "$QUORATE_TOKEN" ]']);
-    await until(() => agent.leases.count === 1, 'it has registered');
+    await until(() => agent.leases.clientCount === 1, 'it has registered');
     lease.state = 'quorate';
     lease.remainingMs = 20_000;
     agent.leases.reevaluate();
@@ -180,7 +180,7 @@ describe('run', () => {
       leader: { name: 'n2', token: 12, isSelf: false },
     });
     const ran = runAt(path, ['--leader', '--', 'true']);
-    await until(() => agent.leases.count === 1, 'it has registered');
+    await until(() => agent.leases.clientCount === 1, 'it has registered');
 
     lease.leader = null;
     agent.leases.reevaluate();
@@ -221,7 +221,7 @@ describe('run', () => {
     rmSync(child.pidFile);
     fence();
     await until(
-      () => agent.leases.count === 1 && agent.leases.runningCount === 0,
+      () => agent.leases.clientCount === 1 && agent.leases.runningCount === 0,
       'it waits again',
     );
     expect(isAlive(first)).toBe(false);
@@ -288,7 +288,7 @@ describe('run', () => {
   test('keeps waiting during a restart of the agent', async () => {
     const first = await agentWith({ remainingMs: 0 });
     const ran = runAt(first.path, ['--quorate', '--', 'true']);
-    await until(() => first.agent.leases.count === 1, 'it has registered');
+    await until(() => first.agent.leases.clientCount === 1, 'it has registered');
     await first.server.close();
     await serve(fakeAgent({ view: leasedView(heldLease()) }), {}, first.path);
     expect((await ran).code).toBe(0);
@@ -310,7 +310,7 @@ describe('run', () => {
     const second = await serveIn(other, 1_000);
     const env = { PATH: process.env.PATH ?? '', XDG_RUNTIME_DIR: own };
     const ran = run(['run', '--quorate', '--timeout', '3s', '--', 'true'], { env });
-    await until(() => first.agent.leases.count === 1, 'it has registered');
+    await until(() => first.agent.leases.clientCount === 1, 'it has registered');
 
     // A new search would find the other agent from now on.
     env.XDG_RUNTIME_DIR = other;
@@ -319,7 +319,7 @@ describe('run', () => {
       code: 124,
       err: expect.stringContaining(`${own}/quorate/quorate.sock`),
     });
-    expect(second.agent.leases.count).toBe(0);
+    expect(second.agent.leases.clientCount).toBe(0);
   });
 
   test('also stops processes in other process groups, such as those of `timeout`', async () => {
@@ -352,11 +352,11 @@ describe('run', () => {
   test('can be interrupted while it waits', async () => {
     const { path, agent } = await agentWith({ remainingMs: 0 });
     const ran = runAt(path, ['--leader', '--', 'true']);
-    await until(() => agent.leases.count === 1, 'it has registered');
+    await until(() => agent.leases.clientCount === 1, 'it has registered');
     process.emit('SIGINT');
     expect((await ran).code).toBe(130);
     // The agent notices it a moment later, when the connection closes.
-    await until(() => agent.leases.count === 0, 'it is registered no more');
+    await until(() => agent.leases.clientCount === 0, 'it is registered no more');
   });
 
   test('forwards signals to its command', async () => {
@@ -491,7 +491,7 @@ describe('run', () => {
 });
 
 const isRoot = process.getuid?.() === 0;
-const { cgroup } = findHostFeatures();
+const { parentCgroup } = findHostFeatures();
 const NOBODY = 65534;
 /** The bundled CLI, for tests that need `run` as a separate process. */
 let cliPath = '';
@@ -503,7 +503,7 @@ test.each([
   ['have left the session', 'setsid sleep $mark & wait'],
   [
     'are in another cgroup of a login session',
-    `echo $$ >${cgroup}/cgroup.procs; trap "" TERM; while :; do sleep $mark; done`,
+    `echo $$ >${parentCgroup}/cgroup.procs; trap "" TERM; while :; do sleep $mark; done`,
   ],
 ])('with a cgroup, processes are killed even if they %s', { tags: 'cgroups' }, async (_, text) => {
   const { path, fence } = await agentWith();
@@ -532,9 +532,9 @@ test('the command gets environment variables with dots in their names', async ()
 });
 
 const CONTAINMENTS = [
-  { where: cgroup === null ? 'without a cgroup' : 'with a cgroup', user: undefined },
+  { where: parentCgroup === null ? 'without a cgroup' : 'with a cgroup', user: undefined },
   // Only root can create a cgroup.
-  ...(isRoot && cgroup !== null ? [{ where: 'without a cgroup', user: NOBODY }] : []),
+  ...(isRoot && parentCgroup !== null ? [{ where: 'without a cgroup', user: NOBODY }] : []),
 ];
 
 /** Starts `quorate run --quorate` for this command, as a separate process. */
@@ -559,7 +559,7 @@ test.each(CONTAINMENTS)(
   async ({ user }) => {
     const { path } = await agentWith();
     const outputAfterExit = async (run: ChildProcess): Promise<string> => {
-      const output = outputOf(run);
+      const output = captureOutput(run);
       expect(await waitForExit(run)).toBe(0);
       return output();
     };
@@ -571,7 +571,7 @@ test.each(CONTAINMENTS)(
       ...asUser(user),
     });
     expect((await outputAfterExit(terminal)).includes('daemons can outlive the lease')).toBe(
-      user !== undefined || cgroup === null,
+      user !== undefined || parentCgroup === null,
     );
   },
 );
@@ -648,7 +648,7 @@ describe.each(
     for (let round = 0; round < KILLS; round++) {
       const { path, agent, lease } = await agentWith({ remainingMs: 0, state: 'fenced' });
       const supervisor = startRun(path, 'sleep', mark);
-      await until(() => agent.leases.count === 1, 'it waits');
+      await until(() => agent.leases.clientCount === 1, 'it waits');
 
       const earlier = childrenOf(supervisor.pid);
       Object.assign(lease, { remainingMs: 500, state: 'quorate' });
@@ -685,7 +685,7 @@ describe.each(
     process.kill(guard, 'SIGCONT');
     await until(() => processesWith(mark).some((pid) => pid !== first), 'it runs again');
     expect(supervisor.exitCode).toBeNull();
-    expect(agent.leases.count).toBe(1);
+    expect(agent.leases.clientCount).toBe(1);
   });
 
   test('still takes its command down after its guard was replaced', async () => {
@@ -750,7 +750,7 @@ test('a waiting run exits immediately on TERM', async () => {
     ['run', '--quorate', '--timeout', '600h', '--socket', path, '--', 'true'],
     { stdio: 'ignore' },
   );
-  await until(() => agent.leases.count === 1, 'it has registered');
+  await until(() => agent.leases.clientCount === 1, 'it has registered');
   supervisor.kill('SIGTERM');
   expect(await waitForExit(supervisor)).toBe(143);
 });

@@ -36,5 +36,5 @@ test.each([
   world.run(sim.untilMs - 1);
   expect(world.violation).toBeNull();
   expect(holder.child).toBeNull();
-  expect(next.child?.place?.lock).toBe('backup');
+  expect(next.child?.heldLock?.lock).toBe('backup');
 });

@@ -36,7 +36,8 @@ describe.each([
       host.startProgram(overrun, { ...work, overrun });
     }
     pass(4 * leaseMs);
-    const places = () => host.children.map(({ place }) => place).filter((place) => place !== null);
+    const places = () =>
+      host.children.map(({ heldLock }) => heldLock).filter((place) => place !== null);
     const before = places();
     expect(before).toHaveLength(3);
 

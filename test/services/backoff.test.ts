@@ -6,7 +6,7 @@ function pausesAfter(backoff: Backoff, runsMs: readonly number[]): number[] {
   return runsMs.map((ranMs) => {
     backoff.recordRun(ranMs);
     backoff.recordFailure();
-    return backoff.beginPause();
+    return backoff.nextPauseMs();
   });
 }
 

@@ -147,11 +147,11 @@ async function runCommand(flags: Flags, workers: WorkerPool): Promise<boolean> {
     return true;
   }
   if (flags.mutate !== undefined) {
-    const { hasPassed, lines } = await workers.runTask('hunt', chooseMutant(flags.mutate));
+    const { hasPassed, lines } = await workers.runTask('hunt', parseMutantName(flags.mutate));
     for (const line of lines) print(line);
     return hasPassed;
   }
-  const [scene] = chooseNames('scene', flags.scene ?? 'chaos', [
+  const [scene] = parseNames('scene', flags.scene ?? 'chaos', [
     ...SCENES,
     ...FAILOVER_DELAY_SCENES,
   ]);
@@ -176,7 +176,7 @@ async function exploreStories(
   flags: Flags,
   workers: WorkerPool,
 ): Promise<boolean> {
-  const names = chooseNames('explore', stories, STORIES);
+  const names = parseNames('explore', stories, STORIES);
   if (flags.schedule !== undefined) return replaySchedule(names[0]!, seed, flags.schedule);
   const schedulesMax = integerFlag('schedules', flags.schedules ?? '1000', 1, RUNS_MAX);
   const results = await Promise.all(
@@ -184,7 +184,7 @@ async function exploreStories(
       if (flags.mutate !== undefined) {
         const { hasPassed, lines } = await workers.runTask(
           'plant',
-          chooseMutant(flags.mutate),
+          parseMutantName(flags.mutate),
           name,
           seed,
           schedulesMax,
@@ -217,7 +217,7 @@ function replaySchedule(name: string, seed: number, text: string): boolean {
 }
 
 /** Splits a flag's value into names, and throws a usage error if one isn't among the choices. */
-function chooseNames(
+function parseNames(
   flag: string,
   value: string,
   choices: readonly { readonly name: string }[],
@@ -226,8 +226,8 @@ function chooseNames(
   return choicesFlag(flag, value, names);
 }
 
-function chooseMutant(value: string): string {
-  return chooseNames('mutate', value, MUTANTS)[0]!;
+function parseMutantName(value: string): string {
+  return parseNames('mutate', value, MUTANTS)[0]!;
 }
 
 function playOneSeed(settings: RunSettings, isNarrated: boolean): boolean {
@@ -254,10 +254,10 @@ async function playManySeeds(
 }
 
 /** Prints the lines that describe a violation. Returns true if there are none. */
-function printVerdict(problem: readonly string[]): boolean {
-  for (const line of problem) print(line);
-  if (problem.length === 0) print('every invariant held');
-  return problem.length === 0;
+function printVerdict(violationLines: readonly string[]): boolean {
+  for (const line of violationLines) print(line);
+  if (violationLines.length === 0) print('every invariant held');
+  return violationLines.length === 0;
 }
 
 function parseDurationMs(text: string): number {

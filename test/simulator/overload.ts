@@ -65,9 +65,9 @@ export function measureOutage(outage: Outage): OutageFigures {
     : [sim.beginFault({ kind: 'one-way', from: allHosts, to: allHosts })];
   world.run(world.nowMs + outageMs);
   for (const repair of repairs) repair();
-  const healedMs = world.nowMs;
+  const healedAtMs = world.nowMs;
   const recoveryMs = timeUntilHealthy(world, STABLE_MS);
-  const peakRate = Math.max(...arrivalsMs.map((timesMs) => peakPerSecond(timesMs, healedMs)));
+  const peakRate = Math.max(...arrivalsMs.map((timesMs) => peakPerSecond(timesMs, healedAtMs)));
   return { fencedCount: fenced.size, recoveryMs, peakRatio: peakRate / calmRate };
 }
 

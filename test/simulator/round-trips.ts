@@ -28,15 +28,15 @@ const SLOWDOWN_MAX = 1.4;
  * Returns the longest tolerated round-trip time in a halving series. The series starts with a time
  * so long that no lease could be renewed.
  */
-export function suitedRoundTripMs(timings: Timings): number {
-  const onLanMs = medianFailoverMs(timings, LAN_ROUND_TRIP_MS);
-  assert(onLanMs !== null, 'the profile works on a LAN');
-  const suits = (roundTripMs: number): boolean => {
+export function toleratedRoundTripMs(timings: Timings): number {
+  const lanFailoverMs = medianFailoverMs(timings, LAN_ROUND_TRIP_MS);
+  assert(lanFailoverMs !== null, 'the profile works on a LAN');
+  const isTolerated = (roundTripMs: number): boolean => {
     const medianMs = medianFailoverMs(timings, roundTripMs);
-    return medianMs !== null && medianMs <= SLOWDOWN_MAX * onLanMs;
+    return medianMs !== null && medianMs <= SLOWDOWN_MAX * lanFailoverMs;
   };
   let roundTripMs = pauseLimitMs(timings);
-  while (roundTripMs > LAN_ROUND_TRIP_MS && !suits(roundTripMs)) roundTripMs /= 2;
+  while (roundTripMs > LAN_ROUND_TRIP_MS && !isTolerated(roundTripMs)) roundTripMs /= 2;
   return roundTripMs;
 }
 
@@ -81,7 +81,7 @@ function measureFailoverMs(timings: Timings, roundTripMs: number, seed: number):
     assert(world.violation === null, 'the simulation breaks no rule');
     return condition();
   };
-  const holder = () => world.hosts.find(({ children }) => children.length > 0);
+  const findHolder = () => world.hosts.find(({ children }) => children.length > 0);
 
   const sim = new Simulation(world, HOST_COUNT, Number.POSITIVE_INFINITY);
   sim.addHosts();
@@ -91,10 +91,10 @@ function measureFailoverMs(timings: Timings, roundTripMs: number, seed: number):
   for (const host of world.hosts) host.requestLock({ lock: 'job' });
   if (happensWithin(leaseMs * sim.random.between(20, 21), () => hasFalseAlarm)) return null;
 
-  const firstHolder = holder();
+  const firstHolder = findHolder();
   if (firstHolder === undefined) return null;
   const failedAtMs = world.nowMs;
   firstHolder.losePower();
-  const hasMoved = () => ![undefined, firstHolder].includes(holder());
+  const hasMoved = () => ![undefined, firstHolder].includes(findHolder());
   return happensWithin(10 * leaseMs, hasMoved) ? world.nowMs - failedAtMs : null;
 }

@@ -151,7 +151,7 @@ async function exploreStories(
   workers: WorkerPool,
   recordResult: RecordResult,
 ): Promise<void> {
-  const planted = STORY_MUTANTS.map(async ({ story, mutant }) => {
+  const mutantChecks = STORY_MUTANTS.map(async ({ story, mutant }) => {
     const { hasPassed, lines } = await workers.runTask(
       'plant',
       mutant,
@@ -161,11 +161,11 @@ async function exploreStories(
     );
     recordResult(hasPassed, lines);
   });
-  const explored = STORIES.map(async ({ name }) => {
-    const story = await workers.runTask('explore', name, seed, SCHEDULES_PER_STORY);
-    recordResult(story.failure === null, describeExploration(story));
+  const storyChecks = STORIES.map(async ({ name }) => {
+    const exploration = await workers.runTask('explore', name, seed, SCHEDULES_PER_STORY);
+    recordResult(exploration.failure === null, describeExploration(exploration));
   });
-  await Promise.all([...planted, ...explored]);
+  await Promise.all([...mutantChecks, ...storyChecks]);
 }
 
 /** Plays many seeds of each scene below. The scenes share the time limit equally. */

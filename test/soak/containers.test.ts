@@ -1,7 +1,7 @@
 // `run = "docker compose up"` with real Docker on three machines.
 
 import { beforeAll, expect, test } from 'vitest';
-import { IMAGE, installEngine, WITH_ENGINES } from '../support/machines/containers.ts';
+import { installEngine, KUMA_IMAGE, WITH_ENGINES } from '../support/machines/containers.ts';
 import { describeMachines, type Machine, sharedMachines } from '../support/machines/index.ts';
 import { writeFile } from '../support/machines/pages.ts';
 
@@ -17,7 +17,7 @@ const ADD = `quorate services add my-shop --run 'cd /srv/shop && docker compose 
 
 const GOOD = `services:
   web:
-    image: ${IMAGE}
+    image: ${KUMA_IMAGE}
     cgroup_parent: ${SLICE}
     ports: ["3001:3001"]
     volumes: [./data:/app/data]
@@ -25,11 +25,11 @@ const GOOD = `services:
 
 const BAD = `include: [more.yaml]
 services:
-  web: { image: "${IMAGE}", restart: always }
-  good: { image: "${IMAGE}", restart: "no", cgroup_parent: "$QUORATE_SLICE" }
+  web: { image: "${KUMA_IMAGE}", restart: always }
+  good: { image: "${KUMA_IMAGE}", restart: "no", cgroup_parent: "$QUORATE_SLICE" }
 `;
 const INCLUDED = `services:
-  debug: { image: "${IMAGE}", profiles: [debug], deploy: { restart_policy: { condition: any } } }
+  debug: { image: "${KUMA_IMAGE}", profiles: [debug], deploy: { restart_policy: { condition: any } } }
 `;
 
 describeMachines(

@@ -16,7 +16,7 @@ export async function runProgram<const C extends ParseArgsConfig>(
   scriptName: string,
   help: string,
   config: C,
-  main: (given: ReturnType<typeof parseArgs<C>>) => Promise<number> | number,
+  main: (parsed: ReturnType<typeof parseArgs<C>>) => Promise<number> | number,
 ): Promise<void> {
   // Exit explicitly on a signal, so that `exit` handlers can clean up. The codes are those that a
   // shell would report.
@@ -39,10 +39,10 @@ export async function runProgram<const C extends ParseArgsConfig>(
 }
 
 /** Parses `text` as a whole number from `min` to `max`, or throws a UsageError. */
-export function integerFlag(flag: string, given: string, min: number, max: number): number {
-  const value = Number(given);
-  if (!/^\d+$/.test(given) || value < min || value > max) {
-    throw new UsageError(`--${flag}=${given}: not a whole number from ${min} to ${max}`);
+export function integerFlag(flag: string, text: string, min: number, max: number): number {
+  const value = Number(text);
+  if (!/^\d+$/.test(text) || value < min || value > max) {
+    throw new UsageError(`--${flag}=${text}: not a whole number from ${min} to ${max}`);
   }
   return value;
 }
@@ -53,10 +53,10 @@ export function integerFlag(flag: string, given: string, min: number, max: numbe
  */
 export function choicesFlag(
   flag: string,
-  given: string | undefined,
+  text: string | undefined,
   known: readonly string[],
 ): readonly string[] {
-  const names = given?.split(',') ?? known;
+  const names = text?.split(',') ?? known;
   for (const name of names) {
     if (!known.includes(name)) {
       throw new UsageError(`--${flag}=${name}: not one of ${known.join(' ')}`);

@@ -54,16 +54,18 @@ function parseSnapshot(json: string): HeapNode[] {
     edges,
     strings,
   } = JSON.parse(json);
-  const nodeLength = meta.node_fields.length;
+  const fieldsPerNode = meta.node_fields.length;
   const parsed: HeapNode[] = [];
-  let edge = 0;
-  for (let node = 0; node < nodes.length; node += nodeLength) {
-    const [type, name, _id, _size, edgeCount] = nodes.slice(node, node + nodeLength);
+  let edgeOffset = 0;
+  for (let nodeOffset = 0; nodeOffset < nodes.length; nodeOffset += fieldsPerNode) {
+    const [type, name, _id, _size, edgeCount] = nodes.slice(nodeOffset, nodeOffset + fieldsPerNode);
     const references = [];
-    for (let i = 0; i < edgeCount; i++, edge += meta.edge_fields.length) {
-      const edgeType = meta.edge_types[0][edges[edge]];
-      const field = edgeType === 'property' ? strings[edges[edge + 1]] : null;
-      if (edgeType !== 'weak') references.push({ field, to: edges[edge + 2] / nodeLength });
+    for (let i = 0; i < edgeCount; i++, edgeOffset += meta.edge_fields.length) {
+      const edgeType = meta.edge_types[0][edges[edgeOffset]];
+      const field = edgeType === 'property' ? strings[edges[edgeOffset + 1]] : null;
+      if (edgeType !== 'weak') {
+        references.push({ field, to: edges[edgeOffset + 2] / fieldsPerNode });
+      }
     }
     parsed.push({ type: meta.node_types[0][type], name: strings[name], references });
   }

@@ -20,7 +20,7 @@ export interface Page {
   column(firstHeader: string): string[];
 }
 
-export function readPage(markdown: string): Page {
+export function parsePage(markdown: string): Page {
   const blocks = [...markdown.matchAll(/^```(\w*)\n(.*?)^```$/gms)].map(
     ([, language = '', text = '']) => ({ language, text }),
   );
@@ -56,7 +56,7 @@ export function examplesOf(topic: string, language?: string): string[] {
     topic === 'README' ? '../../README.md' : `../../src/manual/${topic}.md`,
     import.meta.url,
   );
-  const { blocks } = readPage(readFileSync(file, 'utf8'));
+  const { blocks } = parsePage(readFileSync(file, 'utf8'));
   return blocks
     .filter((block) => language === undefined || block.language === language)
     .map(({ text }) => text);

@@ -11,18 +11,18 @@ export function reachableFrom(root: object): Map<unknown, string> {
   const session = new Session();
   session.connect();
   const fieldByValue = new Map<unknown, string>([[root, 'root']]);
-  for (const [value, place] of fieldByValue) {
+  for (const [value, field] of fieldByValue) {
     if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) continue;
-    const add = (child: unknown, childPlace: string) =>
-      fieldByValue.has(child) || fieldByValue.set(child, childPlace);
+    const add = (child: unknown, childField: string) =>
+      fieldByValue.has(child) || fieldByValue.set(child, childField);
     if (value instanceof Map || value instanceof Set || Array.isArray(value)) {
-      for (const item of value) add(item, place);
+      for (const item of value) add(item, field);
       continue;
     }
     const isPlain = [Object.prototype, null].includes(Object.getPrototypeOf(value));
     const fields = [...Object.entries(value), ...(isPlain ? [] : privateFieldsOf(value, session))];
     for (const [name, child] of fields) {
-      add(child, `${isPlain ? place : value.constructor.name}.${name}`);
+      add(child, `${isPlain ? field : value.constructor.name}.${name}`);
     }
   }
   session.disconnect();

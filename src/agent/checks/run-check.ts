@@ -4,7 +4,7 @@
 import http from 'node:http';
 import { connect } from 'node:net';
 import type { Duplex, Writable } from 'node:stream';
-import { describeCode } from '../../base/errors.ts';
+import { describeWithoutMessage } from '../../base/errors.ts';
 import type { CheckTest } from '../../settings/health-check-settings.ts';
 import { startShortCommand } from './short-command.ts';
 
@@ -95,7 +95,7 @@ function startHttpCheck(url: string, timeoutMs: number): CheckRun {
   } catch (thrown) {
     // A URL can parse and still be unusable, for example with a bare % in its password.
     return {
-      ended: Promise.resolve({ reason: describeCode(thrown), output: [] }),
+      ended: Promise.resolve({ reason: describeWithoutMessage(thrown), output: [] }),
       kill: () => {},
     };
   }
@@ -133,7 +133,7 @@ function watchNetworkCheck(
       resolve(`no answer within ${timeoutMs / 1000} s`);
       stream.destroy();
     }, timeoutMs);
-    stream.on('error', (error) => resolve(describeCode(error)));
+    stream.on('error', (error) => resolve(describeWithoutMessage(error)));
     stream.once('close', () => {
       clearTimeout(timer);
       resolve('the connection was closed without an answer');

@@ -30,7 +30,7 @@ interface KeyFileWatchDependencies extends Pick<AgentContext, 'after'> {
 export class KeyFileWatch {
   readonly #deps: KeyFileWatchDependencies;
   /** The file's inode, size and ctime at the last poll, by which we notice a change. */
-  #version: string | null = null;
+  #fileFingerprint: string | null = null;
   /** The keys in the file, or null if we couldn't read it. */
   #keysInFile: Keyring | null = null;
   /** Why we can't use the file that we follow, or null if we can. */
@@ -50,12 +50,12 @@ export class KeyFileWatch {
    * would stall the agent.
    */
   async poll(): Promise<void> {
-    const version = await stat(this.#deps.path).then(
+    const fingerprint = await stat(this.#deps.path).then(
       ({ ino, size, ctimeMs }) => `${ino} ${size} ${ctimeMs}`,
       () => 'missing',
     );
-    if (version !== this.#version || this.#unusableProblem !== null) await this.#read();
-    this.#version = version;
+    if (fingerprint !== this.#fileFingerprint || this.#unusableProblem !== null) await this.#read();
+    this.#fileFingerprint = fingerprint;
     this.#deps.after(POLL_INTERVAL_MS, () => void this.poll());
   }
 

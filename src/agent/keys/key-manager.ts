@@ -87,7 +87,7 @@ export class KeyManager {
   async use(id: number, reason: string): Promise<void> {
     await this.#update((keyring) => {
       requireKey(keyring, id);
-      return keyring.use(id, Date.now());
+      return keyring.switchTo(id, Date.now());
     }, reason);
   }
 
@@ -95,8 +95,8 @@ export class KeyManager {
    * Switches to the cluster's key by applying `transform`. The switch takes effect even if it can't
    * be saved, because the cluster state will name the key again after a restart.
    */
-  async followCluster(next: (keyring: Keyring) => Keyring): Promise<void> {
-    await this.#update(next, 'the cluster state names it', { mustBeWritten: false });
+  async followCluster(transform: (keyring: Keyring) => Keyring): Promise<void> {
+    await this.#update(transform, 'the cluster state names it', { mustBeWritten: false });
   }
 
   async drop(id: number): Promise<void> {
@@ -121,7 +121,7 @@ export class KeyManager {
           sinceMs: entry.sinceMs ?? keyring.get(entry.id)?.sinceMs ?? Date.now(),
         })),
       );
-      return next.print() === keyring.print() ? keyring : next;
+      return next.toText() === keyring.toText() ? keyring : next;
     }, 'the key file has changed');
   }
 
@@ -130,15 +130,15 @@ export class KeyManager {
    * result and adopt it. To change nothing, `transform` returns its argument.
    */
   #update(
-    next: (keyring: Keyring) => Keyring,
+    transform: (keyring: Keyring) => Keyring,
     reason: string,
     { mustBeWritten = true } = {},
   ): Promise<void> {
-    const change = this.#lastUpdate
+    const update = this.#lastUpdate
       .catch(() => {})
       .then(async () => {
         const before = this.#keyring;
-        const keyring = next(before);
+        const keyring = transform(before);
         if (keyring === before) return;
         const { stateDir } = this.#deps;
         if (stateDir !== null) {
@@ -158,8 +158,8 @@ export class KeyManager {
         );
         this.#deps.onChange();
       });
-    this.#lastUpdate = change;
-    return change;
+    this.#lastUpdate = update;
+    return update;
   }
 }
 

@@ -40,7 +40,7 @@ export class NodeSnapshot {
    */
   freeze(): void {
     this.thaw();
-    this.#frozenReading = this.current();
+    this.#frozenReading = this.readLease();
     const held = this.#view().held(this.#frozenReading.nowMs, this.#frozenReading.bootMs);
     this.#frozenSlots = new Map(held.map((slot) => [slot.request, slot]));
   }
@@ -51,7 +51,7 @@ export class NodeSnapshot {
   }
 
   /** Returns the time and what is left of the lease, from the cache if we are frozen. */
-  current(): LeaseReading {
+  readLease(): LeaseReading {
     if (this.#frozenReading !== null) return this.#frozenReading;
     const view = this.#view();
     const nowMs = this.#clock.nowMs();

@@ -13,7 +13,7 @@ const REPORT_GRACE_MS = 1000;
 
 interface PendingStop {
   readonly dueAt: number;
-  readonly ended: (areDead: boolean) => void;
+  readonly onEnded: (areDead: boolean) => void;
   isOverdue: boolean;
 }
 
@@ -26,8 +26,8 @@ export class PendingStops {
     return Math.min(...notOverdue.map(({ dueAt }) => dueAt));
   }
 
-  add(now: MonotonicMs, stopMs: number, ended: (areDead: boolean) => void): void {
-    this.#stops.push({ dueAt: now + stopMs + REPORT_GRACE_MS, ended, isOverdue: false });
+  add(now: MonotonicMs, stopMs: number, onEnded: (areDead: boolean) => void): void {
+    this.#stops.push({ dueAt: now + stopMs + REPORT_GRACE_MS, onEnded, isOverdue: false });
   }
 
   /**
@@ -35,11 +35,11 @@ export class PendingStops {
    * they confirm every stop. Otherwise they report the stops that have just become overdue.
    */
   takeDueAnswers(now: MonotonicMs, isAllWorkDead: boolean): (() => void)[] {
-    if (isAllWorkDead) return this.#stops.splice(0).map((stop) => () => stop.ended(true));
+    if (isAllWorkDead) return this.#stops.splice(0).map((stop) => () => stop.onEnded(true));
 
     const overdue = this.#stops.filter((stop) => !stop.isOverdue && now >= stop.dueAt);
     for (const stop of overdue) stop.isOverdue = true;
-    return overdue.map((stop) => () => stop.ended(false));
+    return overdue.map((stop) => () => stop.onEnded(false));
   }
 
   clear(): void {

@@ -40,7 +40,7 @@ export interface StartGate {
    * without reporting one. `cause` says why the work was stopped, if we know.
    */
   onEnded(
-    turn: { readonly slot: number; readonly token: number },
+    grant: { readonly slot: number; readonly token: number },
     exitCode: number | null,
     cause: string | null,
   ): void;

@@ -1,14 +1,14 @@
 // Explains to the operator why a request to another agent failed. A *reason* is either an error
 // code of the operating system, or a code from network/transport or network/wire.
 
-const SILENT = 'no answer: is there a firewall, or is the host down?';
+const NO_ANSWER = 'no answer: is there a firewall, or is the host down?';
 const RESET = 'the connection was reset';
 const BLOCKED_HERE = 'this host blocks the connection: is there a firewall?';
 const UNREADABLE = 'its answer cannot be read: is that an agent?';
 
 const MESSAGES: Readonly<Record<string, string>> = {
-  timeout: SILENT,
-  ETIMEDOUT: SILENT,
+  timeout: NO_ANSWER,
+  ETIMEDOUT: NO_ANSWER,
   slow: 'it accepted the connection, but did not answer in time',
   ECONNREFUSED: 'connection refused: no agent is listening there',
   ECONNRESET: RESET,

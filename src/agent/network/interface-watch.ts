@@ -24,10 +24,10 @@ export interface AddressWatchDependencies {
   readonly hasAddress: (address: Address) => Promise<boolean>;
   readonly isSourceToSeeds: (address: Address) => Promise<boolean>;
   /** Returns the address that an agent would choose if it started now, with these seeds. */
-  readonly choose: (seeds: readonly string[]) => Promise<Advertised>;
-  readonly moved: (to: Advertised) => void;
+  readonly chooseAddress: (seeds: readonly string[]) => Promise<Advertised>;
+  readonly moveTo: (to: Advertised) => void;
   /** Called when the address disappears from this host. */
-  readonly lost: (address: Address) => void;
+  readonly onLost: (address: Address) => void;
   readonly after: (ms: number, callback: () => void) => () => void;
 }
 
@@ -57,7 +57,7 @@ export class AddressWatch {
     this.#interfaceName = deps.interfaceOf(deps.advertised());
   }
 
-  begin(): void {
+  start(): void {
     const { mayMove, seeds, after } = this.#deps;
     if (!mayMove) return;
     after(POLL_INTERVAL_MS, () => void this.#poll());
@@ -81,21 +81,21 @@ export class AddressWatch {
 
   /** Reports a lost address, moves to a better one if there is any, and schedules the next poll. */
   async #poll(): Promise<void> {
-    const { advertised, hasAddress, interfaceOf, moved, lost } = this.#deps;
+    const { advertised, hasAddress, interfaceOf, moveTo, onLost } = this.#deps;
     const address = advertised();
     const isLost = !(await hasAddress(address));
-    if (isLost && !this.#isLost) lost(address);
+    if (isLost && !this.#isLost) onLost(address);
     this.#isLost = isLost;
-    const better = await this.#findBetter();
+    const better = await this.#findBetterAddress();
     if (better !== null && better.address !== address) {
       this.#interfaceName = interfaceOf(better.address);
-      moved(better);
+      moveTo(better);
     }
     this.#deps.after(POLL_INTERVAL_MS, () => void this.#poll());
   }
 
   /** Returns the address to move to, or null if we should keep the current one. */
-  async #findBetter(): Promise<Advertised | null> {
+  async #findBetterAddress(): Promise<Advertised | null> {
     const { seeds, wrongAddress } = this.#deps;
     const complaint = wrongAddress();
     if (complaint === null) {
@@ -127,7 +127,7 @@ export class AddressWatch {
    */
   async #chooseToward(hosts: readonly string[]): Promise<Advertised | null> {
     try {
-      const chosen = await this.#deps.choose(hosts);
+      const chosen = await this.#deps.chooseAddress(hosts);
       return chosen.isGuess ? null : chosen;
     } catch (thrown) {
       if (thrown instanceof OperationalError) return null;
@@ -153,7 +153,7 @@ export class LinkWatch {
   readonly #boundHost: string | null;
   readonly #interfaces: () => readonly InterfaceAddress[];
   /** The IP address that we advertised when we last listed the interfaces. */
-  #host: string | null = null;
+  #lastCheckedHost: string | null = null;
   #interfaceName: string | null = null;
 
   constructor(boundHost: string | null, interfaces: () => readonly InterfaceAddress[]) {
@@ -171,8 +171,8 @@ export class LinkWatch {
     // Listing the interfaces is slow on a host with many containers. So once we have looked up this
     // address, we only look again if members are unreachable.
     const hasSymptoms = others.some(({ code }) => UNREACHABLE_CODES.has(code));
-    if (host === this.#host && !hasSymptoms) return others;
-    this.#host = host;
+    if (host === this.#lastCheckedHost && !hasSymptoms) return others;
+    this.#lastCheckedHost = host;
     const interfaces = this.#interfaces();
     this.#interfaceName =
       interfaces.find((address) => address.host === host)?.interfaceName ?? this.#interfaceName;

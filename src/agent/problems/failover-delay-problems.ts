@@ -4,7 +4,7 @@
 // a short network outage (R13 in quorum/RULES.md). In return, the voters wait that much longer
 // before they replace a silent host.
 
-import { exactDuration, timeOfDay } from '../../base/time.ts';
+import { detailedDuration, timeOfDay } from '../../base/time.ts';
 import type { FailoverDelayView } from '../../quorum/index.ts';
 import type { Problem } from '../context.ts';
 
@@ -61,5 +61,5 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
 
 /** Formats the moment `inMs` from now, both as a time of day and as a duration. */
 function formatDeadline(inMs: number): string {
-  return `at ${timeOfDay(Date.now() + inMs)}, in ${exactDuration(inMs)}`;
+  return `at ${timeOfDay(Date.now() + inMs)}, in ${detailedDuration(inMs)}`;
 }

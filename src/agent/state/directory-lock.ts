@@ -53,16 +53,16 @@ export async function acquireLock(dir: string): Promise<StateLock> {
       writeOwnerPid(file);
       return { warning: null, release };
     }
-    const missing = 'the program flock is not installed';
+    const reason = 'the program flock is not installed';
     if (process.platform === 'linux') {
       throw lockFailedError(
         dir,
-        missing,
+        reason,
         'Install the package util-linux (busybox contains it, too).',
       );
     }
     return {
-      warning: `${missing}, so a second agent could use the state directory ${dir}`,
+      warning: `${reason}, so a second agent could use the state directory ${dir}`,
       release,
     };
   } catch (thrown) {
@@ -75,14 +75,14 @@ export async function acquireLock(dir: string): Promise<StateLock> {
  * The outcome of running `flock`. `locked` means that we have the lock, `held` that another process
  * has it, and `missing` that `flock` isn't installed.
  */
-type LockResult =
+type FlockResult =
   | { readonly kind: 'locked' | 'held' | 'missing' }
   | { readonly kind: 'failed'; readonly reason: string };
 
 /**
  * Runs `flock` on an open file, which the child sees as descriptor 3. Doesn't wait for the lock.
  */
-function runFlock(file: number): Promise<LockResult> {
+function runFlock(file: number): Promise<FlockResult> {
   return new Promise((resolve) => {
     const child = spawn('flock', ['-n', '3'], { stdio: ['ignore', 'ignore', 'pipe', file] });
     let stderr = '';
@@ -116,12 +116,13 @@ function writeOwnerPid(file: number): void {
 }
 
 function alreadyLockedError(dir: string, path: string): OperationalError {
-  const owner = /^[0-9]{1,10}\n$/.exec(readFileSync(path, 'latin1'))?.[0].trim();
-  const user = owner === undefined ? 'another process' : `the agent with process id ${owner}`;
-  const command = owner === undefined ? `fuser -v ${path}` : `ps -fp ${owner}`;
+  const ownerPid = /^[0-9]{1,10}\n$/.exec(readFileSync(path, 'latin1'))?.[0].trim();
+  const holder =
+    ownerPid === undefined ? 'another process' : `the agent with process id ${ownerPid}`;
+  const command = ownerPid === undefined ? `fuser -v ${path}` : `ps -fp ${ownerPid}`;
   return new OperationalError(
     'state-locked',
-    `the state directory ${dir} is in use by ${user}`,
+    `the state directory ${dir} is in use by ${holder}`,
     `Use that one, or stop it first (\`${command}\` shows it). A second agent on this host needs another directory: --state-dir DIR.`,
   );
 }

@@ -77,7 +77,7 @@ export function readKeyring(path: string): Keyring | null {
 export async function writeKeyring(stateDir: string, keyring: Keyring): Promise<void> {
   const path = keyringPath(stateDir);
   try {
-    await replaceDurably(SYSTEM_FILES, path, keyring.print());
+    await replaceDurably(SYSTEM_FILES, path, keyring.toText());
   } catch (thrown) {
     throw new OperationalError(
       'state-unwritable',
@@ -96,7 +96,7 @@ export function makeKeyFile(path: string, key = Key.generate()): string {
   try {
     // We create the directory world-readable, because the settings file may live there too.
     makeDirectories(dirname(resolve(path)), 0o755);
-    writeFileSync(path, Keyring.of(key, null).print(), { flag: 'wx', mode: 0o600, flush: true });
+    writeFileSync(path, Keyring.of(key, null).toText(), { flag: 'wx', mode: 0o600, flush: true });
   } catch (thrown) {
     const exists = errnoOf(thrown) === 'EEXIST';
     throw new OperationalError(

@@ -40,9 +40,9 @@ export function createPatch(old: unknown, next: unknown): Patch {
   if (Array.isArray(old) && Array.isArray(next)) return { items: diffArrays(old, next) };
   if (!isObject(old) || !isObject(next) || !haveSameKeys(old, next)) return { value: next };
 
-  const changed = Object.keys(next).filter((key) => old[key] !== next[key]);
+  const changedKeys = Object.keys(next).filter((key) => old[key] !== next[key]);
   return {
-    fields: Object.fromEntries(changed.map((key) => [key, createPatch(old[key], next[key])])),
+    fields: Object.fromEntries(changedKeys.map((key) => [key, createPatch(old[key], next[key])])),
   };
 }
 
@@ -53,11 +53,11 @@ export function applyPatch(old: unknown, patch: Patch): unknown {
     return patch.items.flatMap((item) => (Array.isArray(item) ? old.slice(...item) : [item.value]));
   }
   if ('fields' in patch && isObject(old)) {
-    const changed = Object.entries(patch.fields).map(([key, inner]) => [
+    const patchedFields = Object.entries(patch.fields).map(([key, fieldPatch]) => [
       key,
-      applyPatch(old[key], inner),
+      applyPatch(old[key], fieldPatch),
     ]);
-    return { ...old, ...Object.fromEntries(changed) };
+    return { ...old, ...Object.fromEntries(patchedFields) };
   }
   throw new Error('the patch does not fit the state');
 }
@@ -71,14 +71,14 @@ function diffArrays(old: readonly unknown[], next: readonly unknown[]): (Replace
   let oldIndex = 0;
   let nextIndex = 0;
   while (nextIndex < next.length) {
-    const skipped = old.slice(oldIndex, oldIndex + LOOKAHEAD_ITEMS).indexOf(next[nextIndex]);
-    if (skipped === -1) {
+    const skippedCount = old.slice(oldIndex, oldIndex + LOOKAHEAD_ITEMS).indexOf(next[nextIndex]);
+    if (skippedCount === -1) {
       items.push({ value: next[nextIndex] });
       nextIndex += 1;
       continue;
     }
 
-    oldIndex += skipped;
+    oldIndex += skippedCount;
     const start = oldIndex;
     while (nextIndex < next.length && old[oldIndex] === next[nextIndex]) {
       oldIndex += 1;

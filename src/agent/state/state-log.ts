@@ -28,8 +28,8 @@ export const SECTOR_BYTES = 512;
  * Fills the unused part of the log. JSON.stringify never emits a raw tab, and tools such as jq skip
  * it as white space.
  */
-const UNUSED = '\t';
-const UNUSED_SECTOR = UNUSED.repeat(SECTOR_BYTES);
+const UNUSED_BYTE = '\t';
+const UNUSED_SECTOR = UNUSED_BYTE.repeat(SECTOR_BYTES);
 
 /**
  * The delimiters of a record. They can't occur inside one, because JSON.stringify emits no raw line
@@ -45,7 +45,7 @@ interface RecordBody {
 }
 
 /** The end of a log, with everything that we need to add a record. */
-export interface LogHead<State> {
+export interface LogEnd<State> {
   /** The state after the last record, which the next patch is relative to. */
   readonly state: State;
   /**
@@ -58,19 +58,19 @@ export interface LogHead<State> {
 }
 
 export function emptyLog(bytes: number): string {
-  return UNUSED.repeat(bytes);
+  return UNUSED_BYTE.repeat(bytes);
 }
 
 /** Returns the record to write at `logEnd.offset`, and the new end of the log. */
 export function encodeRecord<State>(
-  head: LogHead<State>,
+  logEnd: LogEnd<State>,
   state: State,
-): { readonly text: string; readonly head: LogHead<State> } {
-  const record: RecordBody = { patch: createPatch(head.state, state) };
+): { readonly text: string; readonly logEnd: LogEnd<State> } {
+  const record: RecordBody = { patch: createPatch(logEnd.state, state) };
   const body = toAscii(JSON.stringify(record));
-  const sha256 = checksumOf(head.sha256, body);
+  const sha256 = checksumOf(logEnd.sha256, body);
   const text = padToBlock(`\n{"bytes":${body.length},"sha256":"${sha256}","record":${body}}\n`);
-  return { text, head: { state, sha256, offset: head.offset + text.length } };
+  return { text, logEnd: { state, sha256, offset: logEnd.offset + text.length } };
 }
 
 export type ReplayResult<State> =
@@ -81,10 +81,10 @@ export type ReplayResult<State> =
  * Applies the records in `fileText`, beginning at `start`. Returns the final state, or the offset
  * of the first damaged record.
  */
-export function replayLog<State>(file: string, snapshot: LogHead<State>): ReplayResult<State> {
-  let { state, sha256, offset } = snapshot;
-  while (offset < file.length) {
-    const tail = file.slice(offset);
+export function replayLog<State>(fileText: string, start: LogEnd<State>): ReplayResult<State> {
+  let { state, sha256, offset } = start;
+  while (offset < fileText.length) {
+    const tail = fileText.slice(offset);
     const record = parseRecord(tail);
     if (record === null || record.sha256 !== checksumOf(sha256, record.body)) {
       return isEndOfLog(tail, record) ? { kind: 'state', state } : { kind: 'damaged', offset };

@@ -13,9 +13,9 @@ export class ChangeBudget {
   #refilledAtMs = Number.NEGATIVE_INFINITY;
 
   /** Takes a token for one change. Returns false if none is available to this caller. */
-  spend(isAdmin: boolean, nowMs: number): boolean {
-    const earned = ((nowMs - this.#refilledAtMs) / 1000) * CHANGES_PER_SECOND;
-    this.#tokens = Math.min(TOKENS_MAX, this.#tokens + earned);
+  trySpend(isAdmin: boolean, nowMs: number): boolean {
+    const newTokens = ((nowMs - this.#refilledAtMs) / 1000) * CHANGES_PER_SECOND;
+    this.#tokens = Math.min(TOKENS_MAX, this.#tokens + newTokens);
     this.#refilledAtMs = nowMs;
     if (this.#tokens - 1 < (isAdmin ? 0 : RESERVED_FOR_ADMINS)) return false;
     this.#tokens -= 1;

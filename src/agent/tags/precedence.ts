@@ -7,7 +7,7 @@
 // drop one of the application's tags.
 
 import type { Refusal } from '../../base/pure/refusal.ts';
-import { utf8Bytes } from '../../base/pure/text.ts';
+import { utf8ByteLength } from '../../base/pure/text.ts';
 import { validateTagList } from '../../membership/index.ts';
 
 /**
@@ -32,20 +32,20 @@ export type Placement = 'chosen' | 'overridden' | 'no-room';
 export function placeTags(entries: readonly TagEntry[]): Map<TagEntry, Placement> {
   const placements = new Map<TagEntry, Placement>();
   const chosen = new Map<string, TagEntry>();
-  let reserved = new Map<string, string>();
+  let longestValues = new Map<string, string>();
   for (const entry of entries.toSorted((a, b) => RANKS.indexOf(a.rank) - RANKS.indexOf(b.rank))) {
     const rival = chosen.get(entry.name);
     if (rival !== undefined && rival.rank !== entry.rank) {
       placements.set(entry, 'overridden');
       continue;
     }
-    if (needsMoreRoom(reserved, entry)) {
-      const next = new Map(reserved).set(entry.name, entry.value);
-      if (validateTagList([...next]) !== null) {
+    if (needsMoreRoom(longestValues, entry)) {
+      const withEntry = new Map(longestValues).set(entry.name, entry.value);
+      if (validateTagList([...withEntry]) !== null) {
         placements.set(entry, 'no-room');
         continue;
       }
-      reserved = next;
+      longestValues = withEntry;
     }
     if (rival !== undefined) placements.set(rival, 'overridden');
     placements.set(entry, 'chosen');
@@ -56,18 +56,21 @@ export function placeTags(entries: readonly TagEntry[]): Map<TagEntry, Placement
 
 /** Returns why these tags don't all fit within the limits, or null if they do. */
 export function validateRoom(entries: readonly TagEntry[]): Refusal {
-  const reserved = new Map<string, string>();
+  const longestValues = new Map<string, string>();
   for (const entry of entries) {
-    if (needsMoreRoom(reserved, entry)) reserved.set(entry.name, entry.value);
+    if (needsMoreRoom(longestValues, entry)) longestValues.set(entry.name, entry.value);
   }
-  return validateTagList([...reserved]);
+  return validateTagList([...longestValues]);
 }
 
 /**
  * Whether this entry has a new name, or the longest value so far for its name. We reserve room for
  * the longest value, because any of a name's values may be published once the others expire.
  */
-function needsMoreRoom(reserved: ReadonlyMap<string, string>, { name, value }: TagEntry): boolean {
-  const longest = reserved.get(name);
-  return longest === undefined || utf8Bytes(value) > utf8Bytes(longest);
+function needsMoreRoom(
+  longestValues: ReadonlyMap<string, string>,
+  { name, value }: TagEntry,
+): boolean {
+  const longest = longestValues.get(name);
+  return longest === undefined || utf8ByteLength(value) > utf8ByteLength(longest);
 }

@@ -24,7 +24,7 @@ export interface TagRefusal {
  */
 const ENTRIES_MAX = 1024;
 
-export const TOO_FAST: TagRefusal = {
+export const TOO_MANY_CHANGES: TagRefusal = {
   code: 'too-many-changes',
   message: `this host's tags can change at most ${CHANGES_PER_SECOND} times a second`,
   hint: 'try again in a second, and keep values that change often out of tags',
@@ -74,7 +74,7 @@ export function refuseOverflow(entries: readonly TagEntry[], isAdmin: boolean): 
 }
 
 /** Returns the refusal for a caller that wants to remove a tag, but holds none of that name. */
-export function refuseRemoval(name: string, existing: readonly TagEntry[]): TagRefusal {
+export function removalRefusal(name: string, existing: readonly TagEntry[]): TagRefusal {
   const other = existing.find((entry) => entry.name === name);
   if (other !== undefined) return tagTakenRefusal(other);
   const names = [...new Set(existing.map((entry) => entry.name))];

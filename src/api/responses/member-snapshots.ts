@@ -19,7 +19,7 @@ import {
   changedAtJson,
   isQuorate,
   isStarting,
-  MEASURED_FIELDS,
+  MEASUREMENT_GETTERS,
   type MembersHead,
   rowJson,
   selectMembers,
@@ -74,7 +74,7 @@ export function snapshotFor(
   filter: MembersFilter,
   askedAtMs: number,
 ): Snapshot {
-  const byFilter = recentSnapshots(agent);
+  const byFilter = prunedCacheOf(agent);
   const key = JSON.stringify(filter);
   const cached = byFilter.get(key);
   if (cached !== undefined && isOwnStateCurrent(cached, agent)) {
@@ -124,7 +124,7 @@ function isUnchanged({ head }: Snapshot, { view, events }: AgentHandle): boolean
 }
 
 /** Returns the agent's cached snapshots by filter, after evicting expired and excess ones. */
-function recentSnapshots(agent: AgentHandle): Map<string, Snapshot> {
+function prunedCacheOf(agent: AgentHandle): Map<string, Snapshot> {
   const byFilter = snapshotCache.get(agent) ?? new Map<string, Snapshot>();
   snapshotCache.set(agent, byFilter);
   for (const [key, { takenAtMs }] of byFilter) {
@@ -230,7 +230,7 @@ function fieldsText(part: Partial<MemberJson>): string {
 /** A value that a template literal turns into valid JSON, without quotes or escaping. */
 type Scalar = number | boolean | null;
 
-const MEASURED_LABELS = Object.entries<(measured: Measurements) => Scalar>(MEASURED_FIELDS).map(
+const LABELED_GETTERS = Object.entries<(measured: Measurements) => Scalar>(MEASUREMENT_GETTERS).map(
   ([name, read]) => ({ label: `,"${name}":`, read }),
 );
 
@@ -240,6 +240,6 @@ const MEASURED_LABELS = Object.entries<(measured: Measurements) => Scalar>(MEASU
  */
 function measurementsText(measured: Measurements): string {
   let text = '';
-  for (const { label, read } of MEASURED_LABELS) text += `${label}${read(measured)}`;
+  for (const { label, read } of LABELED_GETTERS) text += `${label}${read(measured)}`;
   return text;
 }

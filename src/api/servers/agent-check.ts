@@ -38,7 +38,7 @@ export class AgentCheck {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   /** When we first saw this host hold each of its locks, keyed by the lock's name and token. */
-  readonly #heldSince = new Map<string, number>();
+  readonly #heldSinceMs = new Map<string, number>();
   readonly #unsubscribe: () => void;
 
   constructor(agent: AgentHandle) {
@@ -112,7 +112,7 @@ export class AgentCheck {
   #hasHeldLongEnough(lock: string): boolean {
     this.#trackHeldLocks();
     const nowMs = this.#agent.nowMs();
-    return [...this.#heldSince].some(
+    return [...this.#heldSinceMs].some(
       ([key, sinceMs]) => key.startsWith(`${lock} `) && nowMs - sinceMs >= TAKEOVER_DELAY_MS,
     );
   }
@@ -126,8 +126,8 @@ export class AgentCheck {
     const nowMs = this.#agent.nowMs();
     const held = view.held(nowMs, this.#agent.bootMs()).filter(({ mustEnd }) => !mustEnd);
     const keys = new Set(held.map(({ lock, token }) => `${lock} ${token}`));
-    for (const key of this.#heldSince.keys()) if (!keys.has(key)) this.#heldSince.delete(key);
-    for (const key of keys) if (!this.#heldSince.has(key)) this.#heldSince.set(key, nowMs);
+    for (const key of this.#heldSinceMs.keys()) if (!keys.has(key)) this.#heldSinceMs.delete(key);
+    for (const key of keys) if (!this.#heldSinceMs.has(key)) this.#heldSinceMs.set(key, nowMs);
   }
 }
 

@@ -17,7 +17,7 @@ const LOCAL_DOMAIN = /\.(localhost|local|internal|lan|home\.arpa)$/;
  * Throws an HttpError unless the request's `Host` is one that we accept, and its `Origin`, if any,
  * is that same host. `allowedNames` are the DNS names that the operator has allowed.
  */
-export function refuseOtherOrigins(
+export function checkHostAndOrigin(
   { host = '', origin }: IncomingHttpHeaders,
   allowedNames: readonly string[],
 ): void {

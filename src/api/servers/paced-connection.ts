@@ -27,7 +27,7 @@ const NEWLINE = 0x0a;
  * 16 kB would let hundreds of short lines pile up per connection, at about 2 kB of memory each.
  * Discarding them all when the clients leave would take seconds.
  */
-const PENDING_BYTES_MAX = 256;
+const OUTPUT_HIGH_WATER_BYTES = 256;
 
 type WriteCallback = (error?: Error | null) => void;
 
@@ -48,7 +48,7 @@ export class PacedConnection extends Duplex {
   #isSuspended = false;
 
   constructor(accepted: Socket, pacing: Pacing) {
-    super({ writableHighWaterMark: PENDING_BYTES_MAX });
+    super({ writableHighWaterMark: OUTPUT_HIGH_WATER_BYTES });
     // The BufferLimit adds a `close` listener for each unsent chunk. A streaming response can have
     // more than ten of those, at which Node would warn of a leak.
     this.setMaxListeners(0);

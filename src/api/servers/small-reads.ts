@@ -17,9 +17,9 @@ export function withSmallReads(
   bytesMax: number,
   onChunk: (chunk: Buffer) => void,
 ): Socket {
-  const owner = accepted as Socket & { _handle: unknown };
-  const handle = owner._handle;
-  owner._handle = null;
+  const acceptedWithHandle = accepted as Socket & { _handle: unknown };
+  const handle = acceptedWithHandle._handle;
+  acceptedWithHandle._handle = null;
 
   const buffer = Buffer.allocUnsafeSlow(bytesMax);
   const callback = (length: number): boolean => {

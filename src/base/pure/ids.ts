@@ -17,20 +17,20 @@ export type Address = Brand<string, 'Address'>;
 
 // These three functions validate a string and brand it. Nothing else should cast to their types.
 
-const hex32 = /^[0-9a-f]{32}$/;
+const ID_PATTERN = /^[0-9a-f]{32}$/;
 
 export function nodeId(text: string): NodeId {
-  if (!hex32.test(text)) throw new RangeError(`not a node id: ${text}`);
+  if (!ID_PATTERN.test(text)) throw new RangeError(`not a node id: ${text}`);
   return text as NodeId;
 }
 
 export function clusterId(text: string): ClusterId {
-  if (!hex32.test(text)) throw new RangeError(`not a cluster id: ${text}`);
+  if (!ID_PATTERN.test(text)) throw new RangeError(`not a cluster id: ${text}`);
   return text as ClusterId;
 }
 
 export function runNonce(text: string): RunNonce {
-  if (!hex32.test(text)) throw new RangeError(`not a run nonce: ${text}`);
+  if (!ID_PATTERN.test(text)) throw new RangeError(`not a run nonce: ${text}`);
   return text as RunNonce;
 }
 
@@ -42,13 +42,13 @@ const INHERITED_DIGITS = 8;
  * `formerId`, so that the host can recognize its old entry in the cluster that it left (R11 in
  * quorum/RULES.md).
  */
-export function idAfterRejoin(former: NodeId, random: string): NodeId {
-  return nodeId(random.slice(0, -INHERITED_DIGITS) + former.slice(-INHERITED_DIGITS));
+export function idAfterRejoin(formerId: NodeId, randomHex: string): NodeId {
+  return nodeId(randomHex.slice(0, -INHERITED_DIGITS) + formerId.slice(-INHERITED_DIGITS));
 }
 
 /** Whether `id` ends like `formerId`, which suggests that `idAfterRejoin` made it. */
-export function hasRejoinedAs(former: NodeId, id: NodeId): boolean {
-  return id.endsWith(former.slice(-INHERITED_DIGITS));
+export function hasRejoinedAs(formerId: NodeId, id: NodeId): boolean {
+  return id.endsWith(formerId.slice(-INHERITED_DIGITS));
 }
 
 // When the majority is lost for good, `quorate voters recover` begins a new *generation* of the
@@ -59,7 +59,7 @@ export function hasRejoinedAs(former: NodeId, id: NodeId): boolean {
 //   14 digits   the version with which this generation began
 
 /** The leading digits, which all generations of a cluster share. */
-const CREATION_DIGITS = 18;
+const SHARED_DIGITS = 18;
 /**
  * The first version after `recover` records which host ran it: `version % HOST_HASH_MODULUS` is a
  * hash of that host's id. Versions start from the time in milliseconds, so encoding the hash
@@ -67,31 +67,31 @@ const CREATION_DIGITS = 18;
  */
 const HOST_HASH_MODULUS = 2 ** 16;
 
-export function newClusterId(version: number, random: string): ClusterId {
-  return clusterId(`${hexOf(version, 11)}${random.slice(0, 7)}${hexOf(version, 14)}`);
+export function newClusterId(version: number, randomHex: string): ClusterId {
+  return clusterId(`${hexOf(version, 11)}${randomHex.slice(0, 7)}${hexOf(version, 14)}`);
 }
 
 export function nextGeneration(cluster: ClusterId, version: number): ClusterId {
-  return clusterId(`${cluster.slice(0, CREATION_DIGITS)}${hexOf(version, 14)}`);
+  return clusterId(`${cluster.slice(0, SHARED_DIGITS)}${hexOf(version, 14)}`);
 }
 
 /** Returns the version with which this generation began. */
 export function firstVersionOf(cluster: ClusterId): number {
-  return Number.parseInt(cluster.slice(CREATION_DIGITS), 16);
+  return Number.parseInt(cluster.slice(SHARED_DIGITS), 16);
 }
 
 /** Returns a new generation's first version, which exceeds `aboveVersion` and encodes `hostId`. */
-export function firstVersionAfterRecovery(above: number, by: NodeId): number {
+export function firstVersionAfterRecovery(aboveVersion: number, hostId: NodeId): number {
   return (
-    (Math.floor(above / HOST_HASH_MODULUS) + 1) * HOST_HASH_MODULUS +
-    (hash64(by).lo % HOST_HASH_MODULUS)
+    (Math.floor(aboveVersion / HOST_HASH_MODULUS) + 1) * HOST_HASH_MODULUS +
+    (hash64(hostId).lo % HOST_HASH_MODULUS)
   );
 }
 
 /** Whether `hostId` seems to have begun this generation, going by a 16-bit hash. */
-export function wasRecoveredBy(cluster: string, by: NodeId): boolean {
-  const firstVersion = Number.parseInt(cluster.slice(CREATION_DIGITS), 16);
-  return firstVersion % HOST_HASH_MODULUS === hash64(by).lo % HOST_HASH_MODULUS;
+export function wasRecoveredBy(cluster: string, hostId: NodeId): boolean {
+  const firstVersion = Number.parseInt(cluster.slice(SHARED_DIGITS), 16);
+  return firstVersion % HOST_HASH_MODULUS === hash64(hostId).lo % HOST_HASH_MODULUS;
 }
 
 /** Whether `recover` began this generation. If so, the two versions in its id differ. */
@@ -101,7 +101,7 @@ export function wasRecovered(cluster: ClusterId): boolean {
 
 /** Whether two ids belong to the same cluster, regardless of their generations. */
 export function isSameCluster(a: string, b: string): boolean {
-  return a.slice(0, CREATION_DIGITS) === b.slice(0, CREATION_DIGITS);
+  return a.slice(0, SHARED_DIGITS) === b.slice(0, SHARED_DIGITS);
 }
 
 function hexOf(value: number, digits: number): string {

@@ -104,7 +104,7 @@ export class Random {
   }
 
   /** Returns 128 random bits as 32 hex digits, the format of our ids. */
-  hex32(): string {
+  hexId(): string {
     let text = '';
     for (let i = 0; i < 4; i++) text += this.uint32().toString(16).padStart(8, '0');
     return text;

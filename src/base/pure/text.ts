@@ -12,7 +12,7 @@ export function validateEncoding(text: string): Refusal {
     : null;
 }
 
-export function utf8Bytes(text: string): number {
+export function utf8ByteLength(text: string): number {
   let bytes = text.length;
   for (let i = 0; i < text.length; i++) {
     const unit = text.charCodeAt(i);

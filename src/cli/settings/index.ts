@@ -47,28 +47,32 @@ export function readAgentOptions(
   const sources = new Map(
     Object.entries(table).map(([option, { name }]) => [option, settings.get(name) ?? []]),
   ) as Map<keyof SettingsTable | 'dev', readonly Source[]>;
-  const dev = settings.get('dev')?.filter(({ given }) => given === true) ?? [];
-  sources.set('dev', dev);
+  const devSources = settings.get('dev')?.filter(({ given }) => given === true) ?? [];
+  sources.set('dev', devSources);
 
-  const join = settings.get('join')?.[0];
+  const joinSource = settings.get('join')?.[0];
   // With an empty `join` list, perhaps from a template, the agent would wait for peers forever.
-  if (Array.isArray(join?.given) && join.given.length === 0) {
-    throw new Failure(EXIT.config, `${join.label}: has no host name`, 'for example: 10.0.0.1');
+  if (Array.isArray(joinSource?.given) && joinSource.given.length === 0) {
+    throw new Failure(
+      EXIT.config,
+      `${joinSource.label}: has no host name`,
+      'for example: 10.0.0.1',
+    );
   }
 
-  const options = readOptions(table, dev.length > 0, sources, configFile);
+  const options = readOptions(table, devSources.length > 0, sources, configFile);
   return options.stateDir === null && options.role !== 'gossip'
-    ? { ...options, settings: withStateDir(options, env) }
+    ? { ...options, settingsForDisplay: withStateDir(options, env) }
     : options;
 }
 
 /** Adds the default state directory, unless it is temporary, for `quorate config show` to print. */
 function withStateDir(
-  { isDev, settings }: AgentOptions,
+  { isDev, settingsForDisplay }: AgentOptions,
   env: Environment,
-): AgentOptions['settings'] {
+): AgentOptions['settingsForDisplay'] {
   const choice = chooseStateDir(null, isDev, env, process.getuid?.() === 0);
   return choice.kind === 'temporary'
-    ? settings
-    : { ...settings, 'state-dir': { value: choice.path, from: 'default' } };
+    ? settingsForDisplay
+    : { ...settingsForDisplay, 'state-dir': { value: choice.path, from: 'default' } };
 }

@@ -4,7 +4,7 @@ import type { MembersJson } from '../../api-types.ts';
 import type { AgentClient } from '../../cli/find-agent.ts';
 import { escapeText, type Io } from '../../cli/output.ts';
 import type { MembersFilter } from '../../client/member-filter.ts';
-import { listUpdates } from '../../client/watch-members.ts';
+import { watchMemberUpdates } from '../../client/watch-members.ts';
 
 export const AGENT_LOST_WARNING = 'the agent is not answering; waiting for it';
 export const CUT_OFF_WARNING = 'this host is cut off, so its list may be out of date';
@@ -19,13 +19,17 @@ export async function printChanges(
   io: Io,
   format: (list: MembersJson) => string,
 ): Promise<void> {
-  const warn = warnOnce(io);
-  let printed: string | null = null;
-  for await (const { list, isStale } of listUpdates(agent, filter, new AbortController().signal)) {
+  const warn = createWarningPrinter(io);
+  let lastPrinted: string | null = null;
+  for await (const { list, isStale } of watchMemberUpdates(
+    agent,
+    filter,
+    new AbortController().signal,
+  )) {
     if (isStale) printWarning(io, AGENT_LOST_WARNING);
     const text = format(list);
-    if (text !== printed) io.out.write(text);
-    printed = text;
+    if (text !== lastPrinted) io.out.write(text);
+    lastPrinted = text;
     warn(list.isCutOff && !isStale ? [CUT_OFF_WARNING] : []);
   }
 }
@@ -34,7 +38,7 @@ export async function printChanges(
  * Returns a function that is called with all current warnings, and prints only the new ones. A
  * warning that goes away and comes back is printed again.
  */
-export function warnOnce(io: Io): (warnings: readonly string[]) => void {
+export function createWarningPrinter(io: Io): (warnings: readonly string[]) => void {
   let previous = new Set<string>();
   return (warnings) => {
     for (const warning of warnings) if (!previous.has(warning)) printWarning(io, warning);

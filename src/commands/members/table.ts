@@ -3,7 +3,7 @@
 
 import type { IneligibleReasonJson, MemberJson, MembersJson } from '../../api-types.ts';
 import { shortDuration } from '../../base/time.ts';
-import { alignRows, columnsOf, table, wrapText } from '../../cli/layout.ts';
+import { alignRows, formatTable, terminalWidthOf, wrapText } from '../../cli/layout.ts';
 import { type Cell, type Color, hasColor, type Io, widthOf } from '../../cli/output.ts';
 import { PHI_PROBE } from '../../membership/failure-detection/phi.ts';
 
@@ -51,7 +51,7 @@ const NO_SERVICES_LABELS: Readonly<Record<IneligibleReasonJson, string>> = {
 const PHI_SHOWN_MAX = 99;
 
 export function membersTable(io: Io, { members, self }: MembersJson): string {
-  if (!io.out.isTerminal) return table(io, HEADER, members.map(scriptRow));
+  if (!io.out.isTerminal) return formatTable(io, HEADER, members.map(scriptRow));
   // To leave room for the tags, we only show SERVICES if it says something that STATE doesn't.
   const needsServicesColumn = members.some(
     ({ ineligibleReason }) => ineligibleReason !== null && ineligibleReason !== 'ended',
@@ -66,7 +66,7 @@ export function membersTable(io: Io, { members, self }: MembersJson): string {
     needsServicesColumn && !isSelfOutsideQuorum ? servicesCell(member) : { text: '' },
   ]);
   const tags = members.map((member) => tagWords(member).join(' '));
-  const lines = layOutWithTags(rows, tags, columnsOf(io), hasColor(io));
+  const lines = layOutWithTags(rows, tags, terminalWidthOf(io), hasColor(io));
   return lines.map((line) => `${line}\n`).join('');
 }
 
@@ -85,20 +85,22 @@ function isOutsideQuorum({ isGossipOnly, state, ineligibleReason }: MemberJson):
 function layOutWithTags(
   rows: readonly Cell[][],
   tags: readonly string[],
-  columns: number,
+  terminalWidth: number,
   isColored: boolean,
 ): string[] {
   const layOut = (texts: readonly string[], hasColors: boolean): string[] => {
     const rowsWithTags = rows.map((row, i) => [...row, { text: texts[i] ?? '' }]);
-    return alignRows(HEADER, rowsWithTags, columns, hasColors);
+    return alignRows(HEADER, rowsWithTags, terminalWidth, hasColors);
   };
   const usedWidth = Math.max(...layOut([], false).map(widthOf)) + 2;
   const neededWidth = Math.min(TAGS_WIDTH_MIN, Math.max(...tags.map(widthOf)));
-  if (usedWidth + neededWidth <= columns) return layOut(tags, isColored);
-  const [head = '', ...lines] = layOut([], isColored);
+  if (usedWidth + neededWidth <= terminalWidth) return layOut(tags, isColored);
+  const [headerLine = '', ...lines] = layOut([], isColored);
   return [
-    head,
-    ...lines.flatMap((line, i) => (tags[i] ? [line, ...wrapText(tags[i], columns, '  ')] : [line])),
+    headerLine,
+    ...lines.flatMap((line, i) =>
+      tags[i] ? [line, ...wrapText(tags[i], terminalWidth, '  ')] : [line],
+    ),
   ];
 }
 

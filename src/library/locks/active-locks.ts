@@ -86,14 +86,14 @@ class ActiveLocks {
    */
   confirmAll(socketPath: string, timeoutMs: number): void {
     const locks = this.#locksFrom(socketPath);
-    const clients = locks.map(({ clientId }) => clientId);
+    const clientIds = locks.map(({ clientId }) => clientId);
     // While we block, no callback can learn that its lock is lost. So the held lock with the
     // earliest deadline limits the timeout.
     const now = instantOf(HOST_CLOCKS);
-    const limitsMs = [...this.#locks]
+    const timeoutLimitsMs = [...this.#locks]
       .filter(({ holder }) => holder.phase === 'held')
       .map(({ holder }) => holder.confirmWithinMs(now));
-    const results = renewBlocking(socketPath, clients, Math.min(timeoutMs, ...limitsMs));
+    const results = renewBlocking(socketPath, clientIds, Math.min(timeoutMs, ...timeoutLimitsMs));
     for (const [i, lock] of locks.entries()) {
       lock.step({ kind: 'confirmed', client: lock.clientId, result: results[i]! });
     }

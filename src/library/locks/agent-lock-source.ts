@@ -29,9 +29,9 @@ import {
   type JobProblem,
   type LastScheduledRun,
   type LockSource,
+  nameOfReportLock,
   type ObtainOptions,
   type ObtainResult,
-  reportLockName,
   unavailable,
 } from './lock-source.ts';
 import { permitsFor } from './permits.ts';
@@ -53,7 +53,7 @@ const JOB_POLL_MS = 2000;
 type OnTrouble = ObtainOptions['onTrouble'];
 
 /** The outcome of one connection to the agent. */
-type Attempt =
+type AttemptResult =
   | ObtainResult
   | { readonly kind: 'retry'; readonly afterMs: number }
   /**
@@ -128,7 +128,7 @@ export class AgentLockSource implements LockSource {
     waitSignal: AbortSignal,
   ): Promise<ObtainResult> {
     const { onWait, finishMs = 0, keepsWaiting } = options;
-    const { slots, priority, atS, graceMs, overrun } = lockTerms(name, options);
+    const { slots, priority, atS, graceMs, overrun } = toAgentRequest(name, options);
     // Each set of options gets its own queue. When a request is canceled, the next in the queue
     // takes over its place at the agent, and that only works if their options match.
     const key = [this.#lockClient.socketPath, name, slots, priority, atS, graceMs, overrun].join(
@@ -165,7 +165,7 @@ export class AgentLockSource implements LockSource {
     waitSignal: AbortSignal,
   ): Promise<ObtainResult> {
     const { ifAvailable, onWait, onTrouble } = options;
-    const lock = lockTerms(name, options);
+    const lock = toAgentRequest(name, options);
     if (lock.overrun === 'kill') processGuard.start();
 
     const reporter = this.#reporterFor(onTrouble);
@@ -184,7 +184,7 @@ export class AgentLockSource implements LockSource {
         await sleep(attempt.afterMs, null, { signal: waitSignal }).catch(() => {});
       }
     } finally {
-      reporter.pause();
+      reporter.stopWaiting();
     }
   }
 
@@ -194,7 +194,7 @@ export class AgentLockSource implements LockSource {
     options: ObtainOptions,
     observer: RequestObserver,
     waitSignal: AbortSignal,
-  ): Promise<Attempt> {
+  ): Promise<AttemptResult> {
     const socketPath = this.#lockClient.socketPath;
     const permit = new RequestPermit(await permitsFor('request', socketPath).acquire(waitSignal));
     const onMessage = (message: LeaseMessageJson): void => {
@@ -244,20 +244,22 @@ export class AgentLockSource implements LockSource {
     onWait: ObtainOptions['onWait'],
     reporter: TroubleReporter,
   ): RequestObserver {
-    let lastError: string | null = null;
+    let lastErrorMessage: string | null = null;
     let missedGrantCount = 0;
     return {
       onAnswer: (message) => {
         this.#hasAnswered = true;
-        lastError = null;
+        lastErrorMessage = null;
         // A grant, or a `wait` message with a `cause`, shows that the agent is working. Without a
         // `cause`, it can't grant any lock, for example because it isn't quorate.
         if (isHeld(message) || message.cause !== undefined) reporter.endOutage();
         else this.#reportTrouble(reporter, notQuorateError(message.reason));
       },
       onTemporaryError: (error) => {
-        if (error.message !== lastError) onWait({ reason: error.message, holder: null }, false);
-        lastError = error.message;
+        if (error.message !== lastErrorMessage) {
+          onWait({ reason: error.message, holder: null }, false);
+        }
+        lastErrorMessage = error.message;
         this.#reportTrouble(reporter, error);
       },
       onMissedGrant: () => {
@@ -289,7 +291,10 @@ export class AgentLockSource implements LockSource {
    * agent has never answered us and seems to be down.
    */
   #reportTrouble(reporter: TroubleReporter, error: ApiUnreachable | ApiError): void {
-    reporter.report(error, hasTooManyLeases(error) || (!this.#hasAnswered && !isBusy(error)));
+    reporter.recordFailure(
+      error,
+      hasTooManyLeases(error) || (!this.#hasAnswered && !isAgentBusy(error)),
+    );
   }
 
   async lastRun(
@@ -319,7 +324,7 @@ export class AgentLockSource implements LockSource {
         this.#reportTrouble(reporter, error);
       }
       await sleep(RETRY_MS, null, { signal: waitSignal }).finally(
-        () => waitSignal.aborted && reporter.pause(),
+        () => waitSignal.aborted && reporter.stopWaiting(),
       );
     }
   }
@@ -340,7 +345,7 @@ export class AgentLockSource implements LockSource {
     let runToken: number | null = null;
     for (;;) {
       try {
-        const { turns, lastRun } = await this.#history(name);
+        const { turns, lastRun } = await this.#fetchHistory(name);
         // `lastRun` is the fencing token of the latest run. Keep the first one that we see, in case
         // another run starts. `turns` lists the lock's recent holders.
         runToken ??= lastRun;
@@ -350,7 +355,7 @@ export class AgentLockSource implements LockSource {
         if (turn.endedAt !== null) {
           // Only the agent on the job's host knows whether the program crashed, so ask it. If it
           // doesn't answer, this throws and we retry.
-          const holderHistory = await this.#history(name, turn.member);
+          const holderHistory = await this.#fetchHistory(name, turn.member);
           return holderHistory.turns.some(({ token, isLost }) => token === runToken && isLost);
         }
       } catch (error) {
@@ -361,7 +366,7 @@ export class AgentLockSource implements LockSource {
   }
 
   /** Returns the lock's recent holders. Asks the agent of `member`, or ours by default. */
-  #history(name: string, member?: string): Promise<LockHistoryJson> {
+  #fetchHistory(name: string, member?: string): Promise<LockHistoryJson> {
     return this.#readClient.read(`/v1/locks/${encodeURIComponent(name)}`, member);
   }
 
@@ -372,7 +377,7 @@ export class AgentLockSource implements LockSource {
     waitSignal: AbortSignal,
   ): Promise<number> {
     const options = { tick, keepsWaiting: true, onWait: () => {}, onTrouble: () => {} };
-    const result = await this.obtain(reportLockName(name, problem), options, waitSignal);
+    const result = await this.obtain(nameOfReportLock(name, problem), options, waitSignal);
     if (result.kind === 'unavailable') return tick.getTime();
     await result.lock.release(null);
     return result.lock.lastTick?.getTime() ?? Number.NEGATIVE_INFINITY;
@@ -383,12 +388,14 @@ export class AgentLockSource implements LockSource {
     // Only voters know who is waiting. If our agent doesn't, ask the leader, which is a voter.
     const leader = locks.find(({ name }) => name === 'leader')?.holders[0]?.member;
     const isComplete = locks.every(({ waiting }) => waiting !== null) || leader === undefined;
-    const completeLocks = isComplete ? locks : (await this.#readClient.locks(signal, leader)).locks;
+    const locksWithWaiters = isComplete
+      ? locks
+      : (await this.#readClient.locks(signal, leader)).locks;
     return {
-      held: completeLocks.flatMap(({ name, holders }) =>
+      held: locksWithWaiters.flatMap(({ name, holders }) =>
         holders.map(({ member, slot, token }) => ({ name, member, slot, token })),
       ),
-      pending: completeLocks.flatMap(({ name, waiting }) =>
+      pending: locksWithWaiters.flatMap(({ name, waiting }) =>
         (waiting ?? []).map((member) => ({ name, member })),
       ),
     };
@@ -396,18 +403,18 @@ export class AgentLockSource implements LockSource {
 }
 
 /** Converts the library's options into the agent's form of a request, and fills in defaults. */
-export function lockTerms(name: string, options: Partial<ObtainOptions>): LockOrJob {
+export function toAgentRequest(name: string, options: Partial<ObtainOptions>): LockOrJob {
   const { tick, slots = 1, priority = 0, graceMs = GRACE_MS.default, overrun = 'report' } = options;
   const nextByS = toUnixS(options.nextByMs ?? 0);
   const { context } = options;
-  const adjacent = context && {
+  const adjacentTicks = context && {
     previousAtS: toUnixS(context.previousMs),
     ...(Number.isFinite(context.nextMs) && { nextAtS: toUnixS(context.nextMs) }),
   };
   // The agent has no notion of ticks. It grants a job's lock once per period (jobs/period.ts), so
   // we send a tick as a period of one second.
   const period = tick && { everyS: 1, atS: Math.floor(tick.getTime() / 1000), nextByS };
-  return { name, slots, priority, graceMs, overrun, ...period, ...adjacent };
+  return { name, slots, priority, graceMs, overrun, ...period, ...adjacentTicks };
 }
 
 /** Converts to Unix seconds, rounding up and clamping to the range that the agent accepts. */
@@ -469,6 +476,6 @@ function hasTooManyLeases(error: ApiUnreachable | ApiError): boolean {
 }
 
 /** Whether the error suggests an agent that is running, but can't serve us right now. */
-function isBusy(error: ApiUnreachable | ApiError): boolean {
+function isAgentBusy(error: ApiUnreachable | ApiError): boolean {
   return error instanceof ApiError || error.code === 'broken' || error.code === 'no-answer';
 }

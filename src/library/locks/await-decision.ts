@@ -53,8 +53,8 @@ export async function awaitDecision(
   } catch (error) {
     // Canceling closes the stream, which may make `next` throw. Ignore that if another program has
     // the tick. The caller then gets `done`, and doesn't report the run as missed.
-    const isTickCovered = signal.aborted && answer.kind === 'provisionally-run';
-    if (!isTickCovered) throw error;
+    const isTickTaken = signal.aborted && answer.kind === 'provisionally-run';
+    if (!isTickTaken) throw error;
   } finally {
     signal.removeEventListener('abort', close);
   }

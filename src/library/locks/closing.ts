@@ -39,7 +39,7 @@ interface PendingWork {
  * What `register` returns. There are two signals because the caller's own signal normally cancels
  * only the wait, and not work that has started.
  */
-export interface Admission {
+export interface Registration {
   /** Aborts when the caller or `close` no longer wants to wait for the lock. */
   readonly cancelWait: AbortSignal;
   /** Aborts when `close` wants the work under the lock to stop. */
@@ -76,7 +76,11 @@ export class Closing {
    * Registers a request. `close` will cancel it, and wait until `end` is called. `signal` is the
    * program's own signal for this request.
    */
-  admit(kind: 'job' | 'request', pending: PendingWork, signal: AbortSignal | undefined): Admission {
+  register(
+    kind: 'job' | 'request',
+    pending: PendingWork,
+    signal: AbortSignal | undefined,
+  ): Registration {
     const stopWork = kind === 'job' ? this.#stopJobs.signal : this.#stopAll.signal;
     const { signal: cancelWait, unlink } = anySignal(stopWork, signal);
     const untrack = this.track(pending);
@@ -108,7 +112,7 @@ export class Closing {
       return await job();
     } finally {
       this.#runningJobCount -= 1;
-      this.#closeIfJobsAreOver();
+      this.#startSecondPhaseIfJobsEnded();
       untrack();
     }
   }
@@ -118,32 +122,32 @@ export class Closing {
    * callback that awaits `close` would wait for itself forever.
    */
   async close(): Promise<void> {
-    if (this.#phase === 'open') this.#beginClosing();
-    this.#closeIfJobsAreOver();
+    if (this.#phase === 'open') this.#startFirstPhase();
+    this.#startSecondPhaseIfJobsEnded();
 
     const jobsTimeoutMs = this.#runningJobCount === 0 ? 0 : undisturbedMsOf(this.#longestGraceMs);
     const leftMs = jobsTimeoutMs + this.#longestGraceMs - EXPLAIN_CLOSE_AFTER_MS;
     const explainTimer = setTimeout(() => this.#explainWait(leftMs), EXPLAIN_CLOSE_AFTER_MS);
     if (this.#phase === 'finishing-jobs') {
       await waitAtMost(jobsTimeoutMs, untilAborted(this.#stopAll.signal));
-      this.#finishClosing();
+      this.#startSecondPhase();
     }
     await waitAtMost(this.#longestGraceMs, Promise.all(this.#pending.keys()));
     clearTimeout(explainTimer);
     this.#warnOfUnfinishedWork();
   }
 
-  #beginClosing(): void {
+  #startFirstPhase(): void {
     this.#phase = 'finishing-jobs';
     const hint = 'await your requests before you close it';
     this.#stopJobs.abort(new LockError('closed', 'the cluster object was closed', hint));
   }
 
-  #closeIfJobsAreOver(): void {
-    if (this.#phase === 'finishing-jobs' && this.#runningJobCount === 0) this.#finishClosing();
+  #startSecondPhaseIfJobsEnded(): void {
+    if (this.#phase === 'finishing-jobs' && this.#runningJobCount === 0) this.#startSecondPhase();
   }
 
-  #finishClosing(): void {
+  #startSecondPhase(): void {
     this.#phase = 'closed';
     this.#stopAll.abort(this.#stopJobs.signal.reason);
   }

@@ -23,7 +23,7 @@ import { processGuard } from './process-guard.ts';
 /** The part of T_stop that is reserved for killing the process (R4). */
 const KILL_RESERVE_MS = 100;
 /** The timeout for taking up a grant, in lease durations. */
-const TAKE_UP_LEASES_MAX = 2;
+const TAKE_UP_TIMEOUT_LEASES = 2;
 
 /** The locks whose callbacks are running. A lost lock stays here until it is released. */
 const runningLocks = new Set<HeldLock>();
@@ -99,7 +99,7 @@ export class HeldLock implements ObtainedLock, ActiveLock {
     // A slow program may read every renewal's answer too late, when it has already expired. Without
     // this timeout, the callback would never start, yet our renewals would keep the lock from other
     // hosts.
-    const timeout = setTimeout(cancel, TAKE_UP_LEASES_MAX * this.#grant.leaseMs);
+    const timeout = setTimeout(cancel, TAKE_UP_TIMEOUT_LEASES * this.#grant.leaseMs);
     activeLocks.add(this);
     this.step({ kind: 'message', message: this.#grant });
     activeLocks.scheduleTick();

@@ -34,9 +34,9 @@ interface Queue {
   /** The waiting requests, oldest first. */
   readonly waiters: Set<Waiter>;
   /** The arguments of the latest `onWait` call. We repeat them for requests that join later. */
-  lastNotice: Parameters<OnWait> | null;
+  lastOnWaitArgs: Parameters<OnWait> | null;
   /** Cancels the request that is currently at the agent. */
-  withdrawal: AbortController;
+  abortController: AbortController;
 }
 
 const queues = new Map<string, Queue>();
@@ -49,8 +49,8 @@ export function waitInQueue(key: string, request: QueuedRequest): Promise<Obtain
   const { onWait, waitSignal } = request;
   const queue: Queue = queues.get(key) ?? {
     waiters: new Set(),
-    lastNotice: null,
-    withdrawal: new AbortController(),
+    lastOnWaitArgs: null,
+    abortController: new AbortController(),
   };
 
   return new Promise((resolve) => {
@@ -66,7 +66,7 @@ export function waitInQueue(key: string, request: QueuedRequest): Promise<Obtain
     };
     waitSignal.addEventListener('abort', onAbort);
     queue.waiters.add(waiter);
-    if (queue.lastNotice !== null) onWait(...queue.lastNotice);
+    if (queue.lastOnWaitArgs !== null) onWait(...queue.lastOnWaitArgs);
     if (!queues.has(key)) void serve(key, queue);
   });
 }
@@ -76,13 +76,13 @@ export function waitInQueue(key: string, request: QueuedRequest): Promise<Obtain
  */
 async function serve(key: string, queue: Queue): Promise<void> {
   const notify: OnWait = (...notice) => {
-    queue.lastNotice = notice;
+    queue.lastOnWaitArgs = notice;
     for (const { onWait } of queue.waiters) onWait(...notice);
   };
   queues.set(key, queue);
   for (const { obtain } of queue.waiters) {
-    queue.withdrawal = new AbortController();
-    const result = obtain(notify, queue.withdrawal.signal);
+    queue.abortController = new AbortController();
+    const result = obtain(notify, queue.abortController.signal);
     await result.catch(() => {});
     // The result goes to the oldest request. That is the one we sent, unless another has taken
     // over.
@@ -100,6 +100,6 @@ function cancel(queue: Queue, waiter: Waiter): void {
   const [oldest, next] = queue.waiters;
   const { takeoverKey, waitSignal } = waiter;
   const hasSuccessor = takeoverKey !== null && takeoverKey === next?.takeoverKey;
-  if (waiter === oldest && !hasSuccessor) queue.withdrawal.abort(waitSignal.reason);
+  if (waiter === oldest && !hasSuccessor) queue.abortController.abort(waitSignal.reason);
   else waiter.settle(Promise.reject(waitSignal.reason));
 }

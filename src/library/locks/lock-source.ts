@@ -136,6 +136,6 @@ export type JobProblem = 'failed' | 'missed';
  * Returns the name of the internal lock behind `claimReport`. A program requests it with the
  * affected tick, and only one program is granted that tick.
  */
-export function reportLockName(name: string, problem: JobProblem): string {
+export function nameOfReportLock(name: string, problem: JobProblem): string {
   return `:${problem}:${name}`;
 }

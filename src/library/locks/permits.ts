@@ -12,12 +12,12 @@
  * The number of permits in each semaphore. More would let the voters decide more locks at once, but
  * a slow agent would answer renewals later.
  */
-export const PERMITS = 8;
+export const PERMIT_COUNT = 8;
 /**
  * How many permits in a row may go to the newest waiters. Then the oldest gets one, so that a
  * request without a timeout can't starve.
  */
-const NEWEST_TURNS_MAX = 7;
+const NEWEST_IN_A_ROW_MAX = 7;
 
 const semaphores = new Map<string, Semaphore>();
 
@@ -34,12 +34,12 @@ export function permitsFor(purpose: 'request' | 'release', socketPath: string): 
 
 class Semaphore {
   /** The permits in use, each identified by the `admit` function of the waiter that got it. */
-  readonly #holders = new Set<() => void>();
+  readonly #permitsInUse = new Set<() => void>();
   readonly #waiters: (() => void)[] = [];
   /** Whether a request has been canceled since the oldest waiter last got a permit. */
   #hasSeenCancellation = false;
   /** How many more permits go to the newest waiters before the oldest gets one. */
-  #newestTurnsLeft = 0;
+  #permitsLeftForNewest = 0;
 
   /**
    * Waits for a permit, and returns a function that releases it. Calling that function twice is
@@ -55,9 +55,9 @@ class Semaphore {
       };
       const admit = (): void => {
         signal.removeEventListener('abort', cancel);
-        this.#holders.add(admit);
+        this.#permitsInUse.add(admit);
         resolve(() => {
-          const wasHeld = this.#holders.delete(admit);
+          const wasHeld = this.#permitsInUse.delete(admit);
           if (wasHeld && signal.aborted) this.#hasSeenCancellation = true;
           this.#admitNext();
         });
@@ -70,12 +70,12 @@ class Semaphore {
 
   /** Gives a free permit, if any, to the oldest or the newest waiter. */
   #admitNext(): void {
-    if (this.#holders.size >= PERMITS) return;
-    if (this.#newestTurnsLeft > 0) {
-      this.#newestTurnsLeft -= 1;
+    if (this.#permitsInUse.size >= PERMIT_COUNT) return;
+    if (this.#permitsLeftForNewest > 0) {
+      this.#permitsLeftForNewest -= 1;
       this.#waiters.pop()?.();
     } else {
-      if (this.#hasSeenCancellation) this.#newestTurnsLeft = NEWEST_TURNS_MAX;
+      if (this.#hasSeenCancellation) this.#permitsLeftForNewest = NEWEST_IN_A_ROW_MAX;
       this.#hasSeenCancellation = false;
       this.#waiters.shift()?.();
     }

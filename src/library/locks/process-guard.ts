@@ -35,7 +35,7 @@ set -- \${line##*) }
   → $hint" >&3`;
 
 /** The same script in JavaScript, for hosts without a suitable shell. */
-const KILL_IN_NODE = `const { program, killed, hint } = process.env;
+const NODE_KILL_SCRIPT = `const { program, killed, hint } = process.env;
 if (process.ppid === Number(program)) process.kill(process.ppid, 'SIGKILL');
 console.error(killed + ': ' + note + '\\n  → ' + hint);`;
 
@@ -61,7 +61,7 @@ class ProcessGuard {
   start(): void {
     this.#guard ??= new DeadlineGuard({
       killScript: KILL_SCRIPT,
-      nodeKillScript: KILL_IN_NODE,
+      nodeKillScript: NODE_KILL_SCRIPT,
       env: { program: String(process.pid), ...MESSAGES },
       // The pipe to the guard also closes if only this worker thread exits. Its callbacks stop with
       // it, so the rest of the process may live.

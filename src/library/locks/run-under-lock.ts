@@ -38,10 +38,10 @@ interface Task {
 export async function runUnderLock<T>(obtained: ObtainedLock, work: Work<T>): Promise<T> {
   const { callback, stopWork, task } = work;
   const { signal } = obtained;
-  const lock = publicLock(obtained);
+  const lock = toPublicLock(obtained);
   const cancelAbort = abortAfterStop(stopWork, obtained, task?.finishMs);
   abortWithOuterLock(task?.outerSignal, obtained);
-  if (task !== null) outerSignals.add(signal);
+  if (task !== null) linkableSignals.add(signal);
 
   let exitCode = 1;
   try {
@@ -68,13 +68,13 @@ export async function runUnderLock<T>(obtained: ObtainedLock, work: Work<T>): Pr
     throw new LockError(code, message, hint, { cause });
   } finally {
     cancelAbort();
-    outerSignals.delete(signal);
+    linkableSignals.delete(signal);
     await release(obtained, exitCode);
   }
 }
 
 /** Builds the lock that `acquire` returns. `onEnd` is called once the program has released it. */
-export function acquiredLock(
+export function toAcquiredLock(
   obtained: ObtainedLock,
   stop: AbortSignal,
   onEnd: () => void,
@@ -89,7 +89,7 @@ export function acquiredLock(
     })();
     return released;
   };
-  return { ...publicLock(obtained), release: releaseOnce, [Symbol.asyncDispose]: releaseOnce };
+  return { ...toPublicLock(obtained), release: releaseOnce, [Symbol.asyncDispose]: releaseOnce };
 }
 
 /**
@@ -97,7 +97,7 @@ export function acquiredLock(
  * (`abortWithOuterLock`). The signals of `hold` and `acquire` are left out: a planned stop aborts
  * them at once, so nested work would get no time to finish.
  */
-const outerSignals = new WeakSet<AbortSignal>();
+const linkableSignals = new WeakSet<AbortSignal>();
 
 /**
  * Makes `inner` abort along with `signal`, if that is the lock signal of a running job or request.
@@ -107,9 +107,9 @@ const outerSignals = new WeakSet<AbortSignal>();
  * holder.
  */
 export function abortWithOuterLock(signal: AbortSignal | undefined, inner: ObtainedLock): void {
-  if (signal === undefined || !outerSignals.has(signal) || inner.signal.aborted) return;
+  if (signal === undefined || !linkableSignals.has(signal) || inner.signal.aborted) return;
   const abort = (): void => {
-    if (outerSignals.has(signal)) inner.abort(signal.reason);
+    if (linkableSignals.has(signal)) inner.abort(signal.reason);
   };
   if (signal.aborted) return abort();
   setMaxListeners(0, signal);
@@ -153,7 +153,7 @@ async function release(obtained: ObtainedLock, exitCode: number | null): Promise
 }
 
 /** Returns the `Lock` that the program sees, without our internal methods. */
-function publicLock(obtained: ObtainedLock): Lock {
+function toPublicLock(obtained: ObtainedLock): Lock {
   const { name, token, slot, lastTick, signal } = obtained;
   const lost = new Promise<LockError>((resolve) => {
     if (signal.aborted) resolve(signal.reason);

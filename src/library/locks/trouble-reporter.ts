@@ -12,7 +12,7 @@ export class TroubleReporter {
   /** When the current outage began, or infinity if there is none. */
   #outageBeganAtMs = Number.POSITIVE_INFINITY;
   /** When the program stopped waiting for the agent, or infinity while it waits. */
-  #pausedAtMs = Number.POSITIVE_INFINITY;
+  #stoppedWaitingAtMs = Number.POSITIVE_INFINITY;
   #hasReported = false;
   #timer: NodeJS.Timeout | undefined;
 
@@ -24,12 +24,12 @@ export class TroubleReporter {
    * Records a failed attempt. Calls `onTrouble` once the outage has lasted for `WARN_AFTER_MS`, or
    * right away if `isUrgent`. An outage is reported only once.
    */
-  report(error: ApiUnreachable | ApiError, isUrgent: boolean): void {
+  recordFailure(error: ApiUnreachable | ApiError, isUrgent: boolean): void {
     const nowMs = performance.now();
     // If the program hasn't tried the agent for a while, the earlier outage may have ended
     // unnoticed. So we count this as a new one.
-    if (nowMs - this.#pausedAtMs > WARN_AFTER_MS) this.endOutage();
-    this.#pausedAtMs = Number.POSITIVE_INFINITY;
+    if (nowMs - this.#stoppedWaitingAtMs > WARN_AFTER_MS) this.endOutage();
+    this.#stoppedWaitingAtMs = Number.POSITIVE_INFINITY;
     this.#outageBeganAtMs = Math.min(this.#outageBeganAtMs, nowMs);
     clearTimeout(this.#timer);
     if (this.#hasReported) return;
@@ -45,7 +45,7 @@ export class TroubleReporter {
 
   /** Records that the outage is over, so that the next one is reported again. */
   endOutage(): void {
-    this.pause();
+    this.stopWaiting();
     this.#outageBeganAtMs = Number.POSITIVE_INFINITY;
     this.#hasReported = false;
   }
@@ -54,8 +54,8 @@ export class TroubleReporter {
    * Cancels any pending report, because the program has stopped waiting. The outage may not be
    * over, so we remember when it began.
    */
-  pause(): void {
+  stopWaiting(): void {
     clearTimeout(this.#timer);
-    this.#pausedAtMs = performance.now();
+    this.#stoppedWaitingAtMs = performance.now();
   }
 }

@@ -62,29 +62,29 @@ export class JobReporter {
   /** Waits for the job's latest run to end, and reports it if its program or host failed. */
   checkForInterruption(due: Date): void {
     const { name, source, stop } = this.#deps;
-    this.#inBackground(due, async () => {
+    this.#runInBackground(due, async () => {
       if (!(await source.wasInterrupted(name, stop))) return;
       // After an edit of the schedule, the job may have run at an earlier tick than `due`. We claim
       // the report under that real tick, or the same run could be reported twice.
       const last = await source.lastRun(name, stop, this.onTrouble);
       const tick = new Date(Math.min(due.getTime(), last?.atMs ?? due.getTime()));
-      const reportedMs = await source.claimReport(name, 'failed', tick, stop);
-      if (reportedMs >= tick.getTime()) return;
-      const why = 'or did not start, because its program or host failed';
-      this.reportError(interruptedError(name, tick, why), tick);
+      const lastReportedMs = await source.claimReport(name, 'failed', tick, stop);
+      if (lastReportedMs >= tick.getTime()) return;
+      const explanation = 'or did not start, because its program or host failed';
+      this.reportError(interruptedError(name, tick, explanation), tick);
     });
   }
 
   /** Reports any ticks that were skipped between `lastRun` and `tick`, whose run starts here. */
-  checkForGap(last: LastScheduledRun, tick: Date): void {
+  checkForGap(lastRun: LastScheduledRun, tick: Date): void {
     const previousMs = this.#deps.timetable.previous(tick.getTime());
-    this.#inBackground(tick, () => this.#reportMissed(last, previousMs));
+    this.#runInBackground(tick, () => this.#reportMissed(lastRun, previousMs));
   }
 
   /** Reports the ticks since the last run that are more than `catchUpMs` late. */
   checkForExpired(lastKnownRunMs: number, tick: Date): void {
     const { name, timetable, source, stop } = this.#deps;
-    this.#inBackground(tick, async () => {
+    this.#runInBackground(tick, async () => {
       if (this.#isCheckingExpired || timetable.latestExpiredMs(Date.now()) <= lastKnownRunMs) {
         return;
       }
@@ -101,23 +101,28 @@ export class JobReporter {
   }
 
   /** Reports the ticks after `lastRun` as missed, up to and including `lastMissedMs`. */
-  async #reportMissed(last: LastScheduledRun, untilMs: number): Promise<void> {
+  async #reportMissed(lastRun: LastScheduledRun, lastMissedMs: number): Promise<void> {
     const { name, timetable, source, stop } = this.#deps;
-    const firstDueMs = timetable.firstDueAfter(last);
-    if (firstDueMs > untilMs) return;
+    const firstDueMs = timetable.firstDueAfter(lastRun);
+    if (firstDueMs > lastMissedMs) return;
 
-    const tick = new Date(untilMs);
+    const tick = new Date(lastMissedMs);
     // Without `catchUpMs`, only the program that runs the job next notices the gap, so it needn't
     // claim the report. Waiting for a claim could even lose the report, if the program exits first.
     const mustClaim = timetable.catchUpMs !== undefined;
-    const reportedMs = mustClaim ? await source.claimReport(name, 'missed', tick, stop) : last.atMs;
-    const firstUnreportedMs = Math.max(firstDueMs, timetable.next(Math.max(last.atMs, reportedMs)));
-    if (firstUnreportedMs <= untilMs) {
-      this.reportError(missedError(name, firstUnreportedMs, untilMs), tick);
+    const lastReportedMs = mustClaim
+      ? await source.claimReport(name, 'missed', tick, stop)
+      : lastRun.atMs;
+    const firstUnreportedMs = Math.max(
+      firstDueMs,
+      timetable.next(Math.max(lastRun.atMs, lastReportedMs)),
+    );
+    if (firstUnreportedMs <= lastMissedMs) {
+      this.reportError(missedError(name, firstUnreportedMs, lastMissedMs), tick);
     }
   }
 
-  #inBackground(tick: Date, check: () => Promise<void>): void {
+  #runInBackground(tick: Date, check: () => Promise<void>): void {
     check().catch((error) => {
       if (!this.#deps.stop.aborted) this.reportError(error, tick);
     });
@@ -150,8 +155,8 @@ function missedError(name: string, firstMs: number, lastMs: number): LockError {
 }
 
 /** Returns the error for an interrupted run. */
-export function interruptedError(name: string, tick: Date, why: string): LockError {
-  const message = `the job ${name} of ${tick.toISOString()} was interrupted, ${why}`;
+export function interruptedError(name: string, tick: Date, explanation: string): LockError {
+  const message = `the job ${name} of ${tick.toISOString()} was interrupted, ${explanation}`;
   return new LockError(
     'missed',
     message,

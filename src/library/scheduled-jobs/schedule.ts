@@ -24,9 +24,9 @@ import type { LockRequester } from '../locks/lock-requester.ts';
 import {
   type LastScheduledRun,
   type LockSource,
+  nameOfReportLock,
   type ObtainedLock,
   type ObtainResult,
-  reportLockName,
 } from '../locks/lock-source.ts';
 import { isCausedByStop, isInterruption, runUnderLock } from '../locks/run-under-lock.ts';
 import { interruptedError, JobReporter } from './job-reporter.ts';
@@ -94,7 +94,7 @@ export class Scheduler {
   #checkName(name: string): void {
     // Problems with the job are reported through an internal lock, whose name is the job's name
     // with a prefix. That longer name has to be valid too.
-    if (!LOCK_NAME.test(reportLockName(name, 'missed'))) {
+    if (!LOCK_NAME.test(nameOfReportLock(name, 'missed'))) {
       throw new LockError(
         'invalid-name',
         `${JSON.stringify(name)} is too long for a job name`,
@@ -205,14 +205,14 @@ class Job {
   /** Requests the lock for one tick, and runs the job if we get it. */
   async #runOneTick({ atMs, untilMs }: DueRun): Promise<TickOutcome> {
     const tick = new Date(atMs);
-    const deadline = new StartDeadline(untilMs, this.#definition.stop);
+    const startTimeout = new StartTimeout(untilMs, this.#definition.stop);
     let result: ObtainResult;
     try {
-      result = await this.#obtainFor(tick, deadline.cancelWait);
+      result = await this.#obtainFor(tick, startTimeout.cancelWait);
     } catch (error) {
-      return deadline.hasPassed ? { kind: 'too-late' } : { kind: 'not-started', error };
+      return startTimeout.hasExpired ? { kind: 'too-late' } : { kind: 'not-started', error };
     } finally {
-      deadline.clear();
+      startTimeout.clear();
     }
     if (result.kind === 'unavailable') return { kind: 'ran-elsewhere' };
 
@@ -251,8 +251,8 @@ class Job {
     const { name, terms, callback, stop } = this.#definition;
     const start = (lock: Lock): Promise<unknown> => {
       onStart();
-      const pending = { name, graceMs: terms.graceMs };
-      return this.#deps.closing.runJob(pending, () => callback({ ...lock, tick }));
+      const work = { name, graceMs: terms.graceMs };
+      return this.#deps.closing.runJob(work, () => callback({ ...lock, tick }));
     };
     return runUnderLock(obtained, {
       callback: start,
@@ -295,24 +295,24 @@ class Job {
 }
 
 /** Ends the wait for a tick's lock when it is too late to start, or `stop` aborts. */
-class StartDeadline {
+class StartTimeout {
   readonly cancelWait: AbortSignal;
-  readonly #passed = new AbortController();
+  readonly #expired = new AbortController();
   readonly #cleared = new AbortController();
   readonly #unlink: () => void;
 
   constructor(untilMs: number, stop: AbortSignal) {
-    const { signal, unlink } = anySignal(stop, this.#passed.signal);
+    const { signal, unlink } = anySignal(stop, this.#expired.signal);
     this.cancelWait = signal;
     this.#unlink = unlink;
     sleepUntil(untilMs, this.#cleared.signal).then(
-      () => this.#passed.abort(new DOMException('the job is too late', 'TimeoutError')),
+      () => this.#expired.abort(new DOMException('the job is too late', 'TimeoutError')),
       () => {},
     );
   }
 
-  get hasPassed(): boolean {
-    return this.#passed.signal.aborted;
+  get hasExpired(): boolean {
+    return this.#expired.signal.aborted;
   }
 
   clear(): void {

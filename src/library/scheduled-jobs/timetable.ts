@@ -63,8 +63,8 @@ export class Timetable {
    * Yields each run after `afterMs` as it comes due, skipping those that are already too late.
    * Throws when `stop` aborts.
    */
-  async *runs(lastMs: number, stop: AbortSignal): AsyncGenerator<DueRun, void, undefined> {
-    let fromMs = lastMs;
+  async *runs(afterMs: number, stop: AbortSignal): AsyncGenerator<DueRun, void, undefined> {
+    let fromMs = afterMs;
     for (;;) {
       const due = this.#nextDueRun(fromMs, Date.now());
       if (due === null) return;
@@ -112,18 +112,18 @@ export class Timetable {
     if (!isEdited || !Number.isFinite(firstMs)) return firstMs;
 
     // If the edit only moved the run, say from 03:00 to 04:00, today's run is already done.
-    const isDone = isSameRun(
+    const isRepeat = isSameRun(
       { at: last.atMs, next: last.nextMs },
       { at: firstMs, previous: this.previous(firstMs) },
     );
-    return Math.max(isDone ? this.next(firstMs) : firstMs, this.#nearestTick(last.nextMs));
+    return Math.max(isRepeat ? this.next(firstMs) : firstMs, this.#nearestTick(last.nextMs));
   }
 
   /** Returns the first run after `afterMs` that may still start, or null if there is none. */
-  #nextDueRun(lastMs: number, nowMs: number): DueRun | null {
+  #nextDueRun(afterMs: number, nowMs: number): DueRun | null {
     const oldestAllowedMs =
       this.catchUpMs === undefined ? this.#atOrBefore(nowMs) : nowMs - this.catchUpMs + 1;
-    const atMs = this.#atOrAfter(Math.max(lastMs + 1, oldestAllowedMs));
+    const atMs = this.#atOrAfter(Math.max(afterMs + 1, oldestAllowedMs));
     if (atMs === Number.POSITIVE_INFINITY) return null;
     const untilMs = this.catchUpMs === undefined ? this.next(atMs) : atMs + this.catchUpMs;
     return { atMs, untilMs };

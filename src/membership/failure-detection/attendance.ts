@@ -57,7 +57,7 @@ export class Attendance {
   readonly #absentLive: IndexRotation;
   readonly #absentSuspects: IndexRotation;
   #peerWithLongerRoll: Incarnation | null = null;
-  #turns = 0;
+  #turnCount = 0;
   /** The quiet turns since we last found an absent member (see `QUIET_TURNS`). */
   #quietTurns = { withRoll: 0, total: 0 };
   #lastTurnWithRoll = 0;
@@ -96,7 +96,7 @@ export class Attendance {
     return this.#absent.size === 0 && this.#quietTurns.total >= QUIET_TURNS.allPresent;
   }
 
-  get #isQuiet(): boolean {
+  get #hasEnoughQuietTurns(): boolean {
     const { withRoll, total } = this.#quietTurns;
     return withRoll >= QUIET_TURNS.withRoll || total >= QUIET_TURNS.total;
   }
@@ -109,7 +109,8 @@ export class Attendance {
   get isExhausted(): boolean {
     const possibleCalls = (1 + this.#presentCount) * CALLS_MAX * QUIET_TURNS.withRoll;
     return (
-      this.#isQuiet || (this.#turns >= QUIET_TURNS.total && possibleCalls < this.#absentLive.size)
+      this.#hasEnoughQuietTurns ||
+      (this.#turnCount >= QUIET_TURNS.total && possibleCalls < this.#absentLive.size)
     );
   }
 
@@ -137,8 +138,8 @@ export class Attendance {
    * that found somebody would count as quiet.
    */
   observeRoll(): void {
-    if (this.#lastTurnWithRoll < this.#turns) this.#quietTurns.withRoll += 1;
-    this.#lastTurnWithRoll = this.#turns;
+    if (this.#lastTurnWithRoll < this.#turnCount) this.#quietTurns.withRoll += 1;
+    this.#lastTurnWithRoll = this.#turnCount;
   }
 
   /** Marks a member as present. Returns its incarnation if it was absent until now. */
@@ -173,7 +174,7 @@ export class Attendance {
 
   /** Begins a new turn, and returns the calls to make in it. */
   nextTurn(): PlannedCall[] {
-    this.#turns += 1;
+    this.#turnCount += 1;
     this.#quietTurns.total += 1;
     if (this.#absent.size === 0) return [];
     return [
@@ -188,7 +189,7 @@ export class Attendance {
 
   #pickAbsent(): number[] {
     const limit = Math.min(
-      callLimitByTurn(this.#turns, this.#quietTurns.total),
+      callLimitByTurn(this.#turnCount, this.#quietTurns.total),
       callLimitBySize(this.#members.size),
       CALLS_MAX,
     );
@@ -196,7 +197,7 @@ export class Attendance {
     for (const index of indexes) this.#absentHeardFrom.delete(index);
     // After enough quiet turns, we are only waiting for late answers from distant hosts. So we call
     // only those that we have heard from.
-    if (this.#isQuiet) return [...indexes];
+    if (this.#hasEnoughQuietTurns) return [...indexes];
     for (const candidates of [this.#absentLive, this.#absentSuspects]) {
       // We and the present members each make an equal share of the calls, rounded at random.
       const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#presentCount);

@@ -181,7 +181,7 @@ export class FailureDetector {
    * Probes a few of this round's `members` whose counters are old, and sometimes a member that
    * isn't live. It also samples the counters' ages for phi.
    */
-  review(members: readonly Member[], step: GossipStep): void {
+  onRound(members: readonly Member[], step: GossipStep): void {
     const live = members.filter((member) => member.isLive && !isBeingProbed(member));
     const stale = live.filter((member) => this.phiOf(member, step.now) >= PHI_PROBE);
     for (const member of stale.slice(0, OLD_COUNTER_PROBES_PER_ROUND)) this.queueProbe(member);
@@ -189,21 +189,21 @@ export class FailureDetector {
 
     // Suspects get no regular pushes, so the sides of a partition might never meet again. We
     // therefore probe one as often as a random push would pick it.
-    const share = this.#list.notLive.size / Math.max(1, this.#list.size);
-    if (share > 0 && this.#random.chance(share)) this.#probeNotLive(1, step);
+    const notLiveShare = this.#list.notLive.size / Math.max(1, this.#list.size);
+    if (notLiveShare > 0 && this.#random.chance(notLiveShare)) this.#probeNotLive(1, step);
   }
 
   /** Starts a probe timeout for a push or probe just sent, unless one is running. */
   expectAnswer(member: Member, now: MonotonicMs): void {
     if (isBeingProbed(member)) return;
-    this.#update(member, { state: 'probing', firstSentAt: now });
+    this.#updateProbe(member, { state: 'probing', firstSentAt: now });
     this.#startTimeout(member, now);
   }
 
   /** Queues a probe, unless one is running or the member has departed. */
   queueProbe(member: Member): void {
     if (!isBeingProbed(member) && member.departed === null) {
-      this.#update(member, { state: 'queued' });
+      this.#updateProbe(member, { state: 'queued' });
     }
   }
 
@@ -212,7 +212,7 @@ export class FailureDetector {
    * meeting many new members doesn't start a roll call.
    */
   deferProbe(member: Member): void {
-    if (member.probe.state === 'idle') this.#update(member, { state: 'deferred' });
+    if (member.probe.state === 'idle') this.#updateProbe(member, { state: 'deferred' });
   }
 
   /**
@@ -236,7 +236,7 @@ export class FailureDetector {
   /** Sets `seemsRestarted` if a newer process with the same name has apparently taken over. */
   #checkForRestart(member: Member): void {
     if (this.#list.named(member.info.name).includes(member)) {
-      this.#update(member, { seemsRestarted: this.#isSilentSinceNamesakeBegan(member) });
+      this.#updateProbe(member, { seemsRestarted: this.#isSilentSinceNamesakeBegan(member) });
     }
     this.#possiblyRestarted.delete(member);
   }
@@ -248,7 +248,7 @@ export class FailureDetector {
 
   #startTimeout(member: Member, now: MonotonicMs): void {
     const timeoutMs = this.#probeTimeouts.timeoutMs(member.roundTrips, member.isDoubted);
-    this.#update(member, { sentAt: now, timeoutAt: asMonotonic(now + timeoutMs) });
+    this.#updateProbe(member, { sentAt: now, timeoutAt: asMonotonic(now + timeoutMs) });
     this.#self.stats.count('probes');
   }
 
@@ -259,14 +259,14 @@ export class FailureDetector {
     if (!isListed || !member.isLive) return this.#stopProbing(member);
 
     const misses = member.probe.misses + 1;
-    this.#update(member, { misses });
+    this.#updateProbe(member, { misses });
     this.#checkForRestart(member);
-    if (misses === MISSES_BEFORE_DOUBT) this.#doubt(member, step.now);
+    if (misses === MISSES_BEFORE_DOUBT) this.#beginDoubt(member, step.now);
 
     if (misses >= MISSES_BEFORE_SUSPICION && this.phiOf(member, step.now) >= PHI_SUSPECT) {
-      this.#suspect(member, 'missed-probes', step.now);
+      this.#beginSuspicion(member, 'missed-probes', step.now);
       // Follow-ups that haven't missed yet serve this suspicion too, so we only top them up.
-      this.#followUp(FOLLOW_UP_PROBES - this.#followUpsWithoutMiss);
+      this.#startFollowUps(FOLLOW_UP_PROBES - this.#followUpCountWithoutMiss);
       this.#announceOrStartRollCall(member, step.now);
     } else {
       if (shouldRepeatDoubt(misses)) this.#digests.announce(member);
@@ -275,8 +275,8 @@ export class FailureDetector {
     }
   }
 
-  #doubt(member: Member, now: MonotonicMs): void {
-    this.#update(member, { answersDirectly: false });
+  #beginDoubt(member: Member, now: MonotonicMs): void {
+    this.#updateProbe(member, { answersDirectly: false });
     // After a failed follow-up we probe more members, but not as follow-ups. Where many links are
     // broken, follow-ups would keep multiplying, and the head count would never settle.
     if (member.probe.isFollowUp) {
@@ -287,7 +287,7 @@ export class FailureDetector {
     this.#announceOrStartRollCall(member, now);
   }
 
-  #suspect(member: Member, cause: SuspicionEvidence['cause'], now: MonotonicMs): void {
+  #beginSuspicion(member: Member, cause: SuspicionEvidence['cause'], now: MonotonicMs): void {
     const evidence = {
       cause,
       missedProbes: member.probe.misses,
@@ -296,7 +296,7 @@ export class FailureDetector {
       doubtedBy: member.probe.doubters.map(({ name }) => name),
     };
     this.#stopProbing(member);
-    this.#update(member, { suspicion: { since: now, evidence } });
+    this.#updateProbe(member, { suspicion: { since: now, evidence } });
   }
 
   /**
@@ -309,18 +309,18 @@ export class FailureDetector {
   }
 
   /** Probes `count` more members. Until they finish, head-count.ts won't enter `connected`. */
-  #followUp(count: number): void {
+  #startFollowUps(count: number): void {
     // Queued and running probes become follow-ups too. In an even split, a single one may decide
     // whether we are in the majority.
     const peers = this.#list.randomPeers(count, this.#random);
     for (const member of [...this.#inState('probing'), ...this.#inState('queued'), ...peers]) {
       if (!member.isLive) continue;
-      this.#update(member, { isFollowUp: true });
+      this.#updateProbe(member, { isFollowUp: true });
       this.queueProbe(member);
     }
   }
 
-  get #followUpsWithoutMiss(): number {
+  get #followUpCountWithoutMiss(): number {
     const running = Array.from(this.#inState('probing'), ({ probe }) => probe);
     const missed = running.filter(({ isFollowUp, misses }) => isFollowUp && misses > 0);
     return this.#followUpCount - missed.length;
@@ -345,7 +345,7 @@ export class FailureDetector {
     // If this answers our first probe, it was late rather than lost, so we cancel the misses. If
     // phi counted them as packet loss, we would be slow to suspect anybody after a busy spell.
     const misses = askedAt <= probe.firstSentAt ? 0 : probe.misses;
-    this.#update(member, { answersDirectly: true, misses });
+    this.#updateProbe(member, { answersDirectly: true, misses });
     this.#digests.vouches.observeAnswer(member, step.now);
     this.#observeSignOfLife(member, step);
   }
@@ -391,7 +391,7 @@ export class FailureDetector {
     // would list it as live if we gossiped it without a doubt.
     const isUnconfirmed =
       member.sentAtByCounter < this.#listeningSince || member.values.version === 0;
-    this.#update(member, {
+    this.#updateProbe(member, {
       doubters: [...new Set([...doubters, reporter.info])].slice(0, FAN_OUT),
       sharesPeerDoubt: sharesPeerDoubt || isUnconfirmed,
     });
@@ -410,8 +410,8 @@ export class FailureDetector {
     }
     // To clear a suspect, the heartbeat has to be from after the suspicion. It must also be from
     // after our peers' roll calls have ended, since they don't doubt absent members until then.
-    const since = Math.max(member.suspectSince, this.rollCall.endedAt + this.rollCall.skewMs);
-    if (sentAt > since) this.#observeSignOfLife(member, step);
+    const cutoffAt = Math.max(member.suspectSince, this.rollCall.endedAt + this.rollCall.skewMs);
+    if (sentAt > cutoffAt) this.#observeSignOfLife(member, step);
     else if (isNewer) this.queueProbe(member);
   }
 
@@ -432,13 +432,13 @@ export class FailureDetector {
 
   #endSuspicion(member: Member, now: MonotonicMs): void {
     this.#stopProbing(member);
-    this.#update(member, { suspicion: null });
+    this.#updateProbe(member, { suspicion: null });
     this.#onSuspicionEnd(now);
   }
 
   #probeNotLive(count: number, step: GossipStep): void {
     for (const member of this.#list.notLive.next(count)) {
-      if (this.#mayRestartUnseen(member)) this.#digests.sendProbeWithEntry(member, step);
+      if (this.#mayNotFindUsAfterRestart(member)) this.#digests.sendProbeWithEntry(member, step);
       else this.queueProbe(member);
     }
   }
@@ -450,17 +450,17 @@ export class FailureDetector {
    * either of us is gossip-only and the seed hosts (`--join`) are down, only our probes can find
    * the restarted agent. They also tell a member that an operator has removed it by mistake.
    */
-  #mayRestartUnseen({ departed, info }: Member): boolean {
+  #mayNotFindUsAfterRestart({ departed, info }: Member): boolean {
     if (info.meta.isGossipOnly) return departed !== null;
     return departed === 'stopped' && this.#self.info.meta.isGossipOnly;
   }
 
   // The results of a roll call. We don't announce them, because our peers take part too.
 
-  #observePresent(member: Member, since: number, now: MonotonicMs): void {
+  #observePresent(member: Member, rollBeganAt: number, now: MonotonicMs): void {
     if (member.suspectSince === null) {
       this.#stopProbing(member);
-    } else if (member.suspectSince <= Math.max(since, this.rollCall.endedAt)) {
+    } else if (member.suspectSince <= Math.max(rollBeganAt, this.rollCall.endedAt)) {
       // The member answered after we suspected it, or the suspicion dates from the last roll call.
       this.#endSuspicion(member, now);
     } else {
@@ -470,16 +470,16 @@ export class FailureDetector {
   }
 
   #observeAbsentBatch(absent: readonly Member[], now: MonotonicMs): void {
-    for (const member of absent) if (member.isLive) this.#suspect(member, 'roll-call', now);
+    for (const member of absent) if (member.isLive) this.#beginSuspicion(member, 'roll-call', now);
     // More suspects will follow. Follow-ups keep head-count.ts out of `connected`, so load
     // balancers don't act on a partial result.
-    this.#followUp(FOLLOW_UP_PROBES - this.#followUpsWithoutMiss);
+    this.#startFollowUps(FOLLOW_UP_PROBES - this.#followUpCountWithoutMiss);
   }
 
   #observeRollCallEnd(absent: readonly Member[], now: MonotonicMs): void {
     const hasNewSuspects = absent.some(({ isLive }) => isLive);
     for (const member of absent) {
-      if (member.isLive) this.#suspect(member, 'roll-call', now);
+      if (member.isLive) this.#beginSuspicion(member, 'roll-call', now);
       else this.#stopProbing(member);
     }
     // Drop the queued probes of present members. Peers only doubted them because their own rolls
@@ -487,7 +487,7 @@ export class FailureDetector {
     for (const member of this.#inState('queued')) if (member.isLive) this.#stopProbing(member);
     // Check that we still reach the others. We may have been cut off after a majority had already
     // answered.
-    if (hasNewSuspects) this.#followUp(FOLLOW_UP_PROBES);
+    if (hasNewSuspects) this.#startFollowUps(FOLLOW_UP_PROBES);
     // Each agent retries a random share of the absent, so each of those gets a few more probes.
     const share = TRIES_PER_ABSENT / (1 + this.#list.liveCount);
     for (const member of absent) {
@@ -502,7 +502,7 @@ export class FailureDetector {
   }
 
   /** Changes a member's probe record, and updates our indexes. */
-  #update(member: Member, changes: Partial<ProbeRecord>): void {
+  #updateProbe(member: Member, changes: Partial<ProbeRecord>): void {
     const before = member.probe;
     member.probe = { ...before, ...changes };
     const { state, isFollowUp, suspicion, seemsRestarted } = member.probe;
@@ -521,7 +521,7 @@ export class FailureDetector {
     if (member.probe === NOT_PROBED) return;
     const { suspicion, answersDirectly } = member.probe;
     this.#possiblyRestarted.delete(member);
-    this.#update(member, { ...NOT_PROBED, suspicion, answersDirectly });
+    this.#updateProbe(member, { ...NOT_PROBED, suspicion, answersDirectly });
   }
 
   /**

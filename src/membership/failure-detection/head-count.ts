@@ -98,7 +98,7 @@ export class HeadCount {
     this.#changedAt = now;
     // Suspects only expire while we are in the majority. If hosts crash all the time, we may be
     // back in `checking` before each `onRound`, so we expire them here too.
-    this.#shrinkFleet(now);
+    this.#expireSuspectsIfInMajority(now);
   }
 
   #nextState(now: MonotonicMs): State {
@@ -165,13 +165,13 @@ export class HeadCount {
   }
 
   /** Handles timeouts once per gossip round, and probes a suspect if we are cut off. */
-  review(now: MonotonicMs): void {
+  onRound(now: MonotonicMs): void {
     this.#catchUp.checkTimeout(now);
     if (this.#inheritedFleet !== null && now > this.#inheritedFleet.until) {
       this.#inheritedFleet = null;
     }
     if (this.#state === 'cut-off') this.#probeCountedSuspects(1);
-    this.#shrinkFleet(now);
+    this.#expireSuspectsIfInMajority(now);
   }
 
   /** Whether the last `update` found that we reach no more than half of the fleet. */
@@ -184,7 +184,7 @@ export class HeadCount {
     return now - this.#startedAt < SUSPECT_COUNTED_FOR_MS || this.#inheritedFleet !== null;
   }
 
-  #shrinkFleet(now: MonotonicMs): void {
+  #expireSuspectsIfInMajority(now: MonotonicMs): void {
     if (this.side === 'majority') this.#list.expireCountedSuspects(now - SUSPECT_COUNTED_FOR_MS);
   }
 

@@ -36,8 +36,8 @@ export class IdTable {
   }
 
   indexOf(id: ShortId): number | undefined {
-    const entry = this.#slots[this.#slotOf(id)]!;
-    return entry === EMPTY ? undefined : entry - 1;
+    const slotValue = this.#slots[this.#slotOf(id)]!;
+    return slotValue === EMPTY ? undefined : slotValue - 1;
   }
 
   at(index: number): ShortId {

@@ -21,9 +21,9 @@ import { timeoutScaleOf } from '../timeout-scale.ts';
  * The timeout's bounds with the profile `lan`. A late answer still counts, so a member's round trip
  * may exceed `max`.
  */
-const TIMEOUT_MS = { min: 150, max: 1000 };
+const TIMEOUT_LIMITS_MS = { min: 150, max: 1000 };
 /** The timeout, as a multiple of the largest estimate. */
-const MARGIN = 1.5;
+const TIMEOUT_FACTOR = 1.5;
 /**
  * The round trip that we expect for each millisecond that our timers are late. A timer waits for
  * the CPU once, but a packet also waits for each packet ahead of it. We can't wait for late answers
@@ -71,7 +71,7 @@ export class ProbeTimeouts {
   timeoutMs(roundTrips: readonly RoundTrip[], isDoubted = false): number {
     const { typicalMs } = this;
     const memberMs = slowRoundTripMs(roundTrips, typicalMs, isDoubted);
-    return clamp(MARGIN * Math.max(memberMs, typicalMs, this.#cpuDelayMs), this.#limitsMs);
+    return clamp(TIMEOUT_FACTOR * Math.max(memberMs, typicalMs, this.#cpuDelayMs), this.#limitsMs);
   }
 
   get #cpuDelayMs(): number {
@@ -88,9 +88,9 @@ export class ProbeTimeouts {
       HARMLESS_LATENESS.gain * (HARMLESS_LATENESS.margin * lateMs - this.#harmlessLatenessMs);
   }
 
-  get #limitsMs(): typeof TIMEOUT_MS {
+  get #limitsMs(): typeof TIMEOUT_LIMITS_MS {
     const scale = timeoutScaleOf(this.#timings());
-    return { min: scale * TIMEOUT_MS.min, max: scale * TIMEOUT_MS.max };
+    return { min: scale * TIMEOUT_LIMITS_MS.min, max: scale * TIMEOUT_LIMITS_MS.max };
   }
 
   /**

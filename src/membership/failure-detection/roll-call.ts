@@ -47,7 +47,7 @@ const SEARCH_MS_MIN = 3000;
  * wait in vain for the peers to catch up.
  */
 const KEEPS_UP_SHARE = 0.9;
-const JOINED_IDS_MAX = 16;
+const JOINED_ROLL_CALLS_MAX = 16;
 /**
  * We report absent members in batches, since suspecting 5,000 at once stalls a voter for 200 ms.
  */
@@ -93,7 +93,7 @@ export class RollCall {
   #rollBeganAt: number = LONG_AGO;
   #running: RunningRollCall | null = null;
   /** The ids of the last roll calls that we have joined, newest first. */
-  #joinedIds: readonly number[] = [];
+  #joinedRollCallIds: readonly number[] = [];
 
   constructor(self: LocalMember, list: MemberList, random: Random, listener: RollCallListener) {
     this.#self = self;
@@ -128,10 +128,11 @@ export class RollCall {
     const running = this.#running;
     if (running === null || step.now < running.nextTurnAt) return;
     const { attendance, next } = running;
-    const isOver = attendance.isExhausted && step.now - this.#rollBeganAt >= this.#searchMsMin;
+    const shouldGiveUp =
+      attendance.isExhausted && step.now - this.#rollBeganAt >= this.#searchMsMin;
     // We end early if all are present. A host with a loose cable starts a roll call each time that
     // it reconnects, so that case must be cheap.
-    running.isEnding ||= isOver || attendance.isComplete;
+    running.isEnding ||= shouldGiveUp || attendance.isComplete;
     if (!running.isEnding) return this.#takeTurn(running, step);
     if (attendance.newlyAbsentCount > ABSENT_BATCH_SIZE) return;
 
@@ -169,7 +170,7 @@ export class RollCall {
     if (call.rollSize > this.#roll.size) this.#running?.attendance.observeLongerRoll(caller);
     // If our roll is still outdated, `#join` has declined: we have either joined that roll call
     // before, or are busy with an earlier one. If we are busy, we say so.
-    if (this.#isOutdatedBy(since) && !this.#joinedIds.includes(call.id)) {
+    if (this.#isOutdatedBy(since) && !this.#joinedRollCallIds.includes(call.id)) {
       return { kind: 'roll', isTakingPart: false, ageMs: 0, present: [], echo };
     }
 
@@ -192,12 +193,14 @@ export class RollCall {
     this.#rollBeganAt = Math.min(this.#rollBeganAt, now - roll.ageMs);
 
     // We also pass on ids that we don't know, because a new host isn't in every list yet.
-    const ids = new Set([shortIdOf(sender), ...roll.present].filter((id) => !this.#roll.has(id)));
-    const added = [...ids].slice(0, membersMax - this.#roll.size);
+    const newIds = new Set(
+      [shortIdOf(sender), ...roll.present].filter((id) => !this.#roll.has(id)),
+    );
+    const added = [...newIds].slice(0, membersMax - this.#roll.size);
     for (const id of added) this.#roll.add(id);
     this.#latestAdditions = [...added, ...this.#latestAdditions].slice(0, shortIdsMax);
 
-    for (const id of ids) {
+    for (const id of newIds) {
       const incarnation = running.attendance.markPresent(id);
       const member = incarnation && this.#list.get(incarnation);
       if (member !== undefined) this.#listener.onPresent(member, this.#rollBeganAt, now);
@@ -218,13 +221,13 @@ export class RollCall {
   #join(id: number, since: number, now: MonotonicMs): void {
     // We never join the same roll call twice. A call that has waited in a slow host's socket looks
     // new, so that host and its peers would keep restarting each other.
-    if (this.#joinedIds.includes(id)) return;
+    if (this.#joinedRollCallIds.includes(id)) return;
     if (this.#running !== null) {
       this.#running.next = { id, since };
       return;
     }
     this.#self.stats.count('roll_calls');
-    this.#joinedIds = [id, ...this.#joinedIds].slice(0, JOINED_IDS_MAX);
+    this.#joinedRollCallIds = [id, ...this.#joinedRollCallIds].slice(0, JOINED_ROLL_CALLS_MAX);
     this.#roll = new IdTable(this.#list.size);
     this.#latestAdditions = [];
     this.#rollBeganAt = since;
@@ -239,7 +242,7 @@ export class RollCall {
 
   #takeTurn(running: RunningRollCall, step: GossipStep): void {
     const call = {
-      id: this.#joinedIds[0]!,
+      id: this.#joinedRollCallIds[0]!,
       ageMs: step.now - this.#rollBeganAt,
       rollSize: this.#roll.size,
     };

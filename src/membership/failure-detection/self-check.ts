@@ -46,7 +46,7 @@ const CONTROL_COUNT = 2;
 /** How many peers' reports we keep, and how many of them `typicalMissedRounds` treats as new. */
 const PEER_REPORTS = { max: 8, newest: 3 };
 /** For this many rounds after becoming unstable, we tell everybody who probes us. */
-const NEWS_ROUNDS = 20;
+const ANNOUNCE_ROUNDS = 20;
 
 type Report = Pick<Answer, 'missedRounds'>;
 
@@ -81,7 +81,7 @@ export class SelfCheck {
   #peerReports: readonly PeerReport[] = [];
   #report: Report = {};
   #silentRounds = 0;
-  #newsRoundsLeft = 0;
+  #announceRoundsLeft = 0;
 
   constructor(self: LocalMember, digests: DigestSender) {
     this.#self = self;
@@ -97,13 +97,13 @@ export class SelfCheck {
    * Whether we have only just become unstable. We then keep saying so, since most of our packets
    * are lost.
    */
-  get hasNews(): boolean {
-    return this.#newsRoundsLeft > 0;
+  get isNewlyUnstable(): boolean {
+    return this.#announceRoundsLeft > 0;
   }
 
   /** Records this round's push to `peer`, and probes the controls if the last round was missed. */
   beginRound(peer: Member | undefined, step: GossipStep): void {
-    if (this.hasNews) this.#newsRoundsLeft -= 1;
+    if (this.isNewlyUnstable) this.#announceRoundsLeft -= 1;
     this.#silentRounds += 1;
     // The rounds of a long outage are recorded as not missed, so that older rounds still expire.
     const isCounted = this.#silentRounds <= SILENT_ROUNDS_MAX;
@@ -153,9 +153,9 @@ export class SelfCheck {
     // We only decide when a peer's report arrives. Without one, we can't tell whether our peers are
     // any better off.
     if (missedRounds === undefined) return;
-    const oldest = this.#rounds.at(-1)?.counter ?? 0;
+    const oldestCounter = this.#rounds.at(-1)?.counter ?? 0;
     const others = this.#peerReports.filter(
-      (other) => other.peer !== peer && other.counter >= oldest,
+      (other) => other.peer !== peer && other.counter >= oldestCounter,
     );
     this.#peerReports = [{ peer, missedRounds, counter: echo }, ...others].slice(
       0,
@@ -180,7 +180,7 @@ export class SelfCheck {
     if (ownMisses < EXCESS_MISSES + 2 * typicalMissedRounds(peerMisses)) return;
     if (ownMisses < OWN_SHARE_MIN * this.#rounds.filter(isUnexplainedMiss).length) return;
     this.#self.setValues({ [UNSTABLE]: '' }, now);
-    this.#newsRoundsLeft = NEWS_ROUNDS;
+    this.#announceRoundsLeft = ANNOUNCE_ROUNDS;
   }
 
   /**

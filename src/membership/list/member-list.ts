@@ -37,16 +37,16 @@ export class MemberList {
   readonly #notLive: MemberTables['notLive'];
   readonly #countedSuspects: MemberTables['countedSuspects'];
   /** Hosts that became suspect before this time no longer count as part of the fleet. */
-  #countedSince: number = LONG_AGO;
+  #suspectCutoffAt: number = LONG_AGO;
   #changed = new Set<Member>();
 
   constructor(
     ownIncarnation: Incarnation,
-    above: { timings(): Timings },
+    upperLayer: { timings(): Timings },
     tables = newMemberTables(),
   ) {
     this.#ownIncarnation = ownIncarnation;
-    this.#upperLayer = above;
+    this.#upperLayer = upperLayer;
     this.newSet = tables.newSet;
     this.#all = tables.all;
     this.#byIncarnation = tables.byIncarnation;
@@ -152,7 +152,7 @@ export class MemberList {
 
   /** Stops counting the hosts that became suspect before `cutoffAt`. Each call checks one batch. */
   expireCountedSuspects(cutoffAt: number): void {
-    this.#countedSince = cutoffAt;
+    this.#suspectCutoffAt = cutoffAt;
     for (const member of this.nextCountedSuspects(EXPIRY_CHECKS_MAX)) {
       this.#updateCountedSuspect(member);
     }
@@ -169,7 +169,7 @@ export class MemberList {
     const isCounted =
       processes.every(({ isLive }) => !isLive) &&
       latest.departed === null &&
-      latest.suspectSince! >= this.#countedSince;
+      latest.suspectSince! >= this.#suspectCutoffAt;
     if (isCounted) this.#countedSuspects.set(name, latest);
     else this.#countedSuspects.delete(name);
   }

@@ -41,11 +41,11 @@ export function mergeHeader(
   if (header.counter >= member.counter) member.load = header.load;
   if (member.counter === 0) list.markChanged(member);
   const isAfterGap = !list.isHeardDirectly(member, now);
-  const isFirst = member.directAt === LONG_AGO;
+  const isFirstDirectPacket = member.directAt === LONG_AGO;
   const { sentAtByAge } = member;
   member.mergeDirectCounter(header.counter, now, isAfterGap);
   list.markIfOvertaking(member, sentAtByAge);
-  if (isFirst) list.replaceOlderAt(source, member, now);
+  if (isFirstDirectPacket) list.replaceOlderAt(source, member, now);
 }
 
 /** Records the heartbeat in a packet that was relayed, or came over TCP. */

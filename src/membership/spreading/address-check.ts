@@ -66,7 +66,7 @@ export class AddressCheck {
   }
 
   /** Returns the members that say that their address is wrong, unless they have gone silent. */
-  misaddressed(now: MonotonicMs): Member[] {
+  misaddressedMembers(now: MonotonicMs): Member[] {
     return [...this.#misaddressed].filter(
       ({ departed, isReplaced, sentAtByAge }) =>
         departed === null &&
@@ -76,7 +76,7 @@ export class AddressCheck {
   }
 
   /** Returns the evidence that our address is wrong, or null if we have too few complaints. */
-  verdict(now: MonotonicMs): WrongAddress | null {
+  wrongAddressEvidence(now: MonotonicMs): WrongAddress | null {
     const streak = this.#currentStreak(now);
     if (streak === null || streak.count < COMPLAINTS_MIN) return null;
     const worksForOthers = now - this.#lastPushAt < 2 * this.#list.timings.failMs;
@@ -100,7 +100,7 @@ export class AddressCheck {
 
   /** Sets or clears `MISADDRESSED`, which keeps other hosts from blaming a firewall. */
   publish(now: MonotonicMs): void {
-    const source = this.verdict(now) === null ? undefined : this.#streak?.first.source;
+    const source = this.wrongAddressEvidence(now) === null ? undefined : this.#streak?.first.source;
     if (source !== this.#self.values.get(MISADDRESSED)) {
       this.#self.setValues({ [MISADDRESSED]: source ?? null }, now);
     }

@@ -75,7 +75,7 @@ export class AntiEntropy {
   }
 
   /** Sends our checksums to the next scheduled peer. */
-  compare(step: GossipStep): void {
+  sendNextComparison(step: GossipStep): void {
     const checksums = [...this.#list.checksums.byBucket(this.#self)];
     step.send(this.#peers.splice(0, 1), { kind: 'compare', checksums });
     this.dueSince = this.#peers.length > 0 ? step.now : NEVER;
@@ -85,13 +85,13 @@ export class AntiEntropy {
    * Answers a comparison with digests of the buckets that differ. They may not all fit, so we start
    * at a random bucket. With a fixed start, permanent differences could crowd out the rest.
    */
-  serve(to: Address, theirs: readonly number[], step: GossipStep): void {
+  answerComparison(to: Address, theirs: readonly number[], step: GossipStep): void {
     const ours = this.#list.checksums.byBucket(this.#self);
     if (ours.every((checksum, bucket) => checksum === theirs[bucket])) return;
-    const first = this.#random.below(ours.length);
+    const firstBucket = this.#random.below(ours.length);
     const members: Member[] = [];
     for (let i = 0; i < ours.length && members.length < DIGESTS_MAX * OTHER_ENTRIES_MAX; i++) {
-      const bucket = (first + i) % ours.length;
+      const bucket = (firstBucket + i) % ours.length;
       if (ours[bucket] !== theirs[bucket]) members.push(...this.#list.inBucket(bucket));
     }
     // Send at least one digest. Each includes our own entry, which may be the only difference.

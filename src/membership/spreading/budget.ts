@@ -48,8 +48,12 @@ export class Budget {
   spend(cost: number, now: MonotonicMs): void {
     const { at, balance, perSecond } = this.#lastSpend;
     const allowance = this.#allowance();
-    const saved = Math.min(balance + (perSecond * (now - at)) / 1000, allowance.burst);
-    this.#lastSpend = { at: now, balance: Math.max(saved - cost, -this.#debtMax), ...allowance };
+    const refilledBalance = Math.min(balance + (perSecond * (now - at)) / 1000, allowance.burst);
+    this.#lastSpend = {
+      at: now,
+      balance: Math.max(refilledBalance - cost, -this.#debtMax),
+      ...allowance,
+    };
   }
 
   /** Whether at least half of the burst is available. */
@@ -65,9 +69,9 @@ export class Budget {
   }
 
   /** Returns when the balance reaches `target`, if we spend nothing more. */
-  #timeOfBalance(wanted: number): MonotonicMs {
+  #timeOfBalance(target: number): MonotonicMs {
     const { at, balance, perSecond } = this.#lastSpend;
-    return asMonotonic(at + (1000 * (wanted - balance)) / perSecond);
+    return asMonotonic(at + (1000 * (target - balance)) / perSecond);
   }
 }
 

@@ -42,12 +42,12 @@ export class Introductions {
   }
 
   /** Asks whoever is at these addresses to introduce themselves. */
-  ask(to: readonly Address[], step: GossipStep): void {
+  askWho(to: readonly Address[], step: GossipStep): void {
     step.send(to, { kind: 'who', incarnation: NO_INCARNATION });
   }
 
   /** Drops a packet from an unknown sender, and asks who it is if the rate limit allows. */
-  requestIntroduction(sender: Incarnation, from: Address, step: GossipStep): void {
+  handleUnknownSender(sender: Incarnation, from: Address, step: GossipStep): void {
     step.drop('unknown-sender');
     if (this.#rateLimit.trySpendOnWho(sender, step)) {
       step.send([from], { kind: 'who', incarnation: sender });
@@ -75,7 +75,7 @@ export class Introductions {
     const member = this.#list.get(header.sender);
     if (member !== undefined) mergeHeader(this.#list, member, header, from, step.now);
     if (message?.kind === 'who') this.#answerWho(message, from, member, step);
-    else if (member === undefined) this.requestIntroduction(header.sender, from, step);
+    else if (member === undefined) this.handleUnknownSender(header.sender, from, step);
     return member;
   }
 
@@ -101,8 +101,8 @@ export class Introductions {
   #answerWho(who: Who, from: Address, asker: Member | undefined, step: GossipStep): void {
     const isForAnyone = sameIncarnation(who.incarnation, NO_INCARNATION);
     if (!isForAnyone && !this.#list.isSelf(who.incarnation)) return step.drop('who-for-another');
-    const isKnown = asker?.info.address === from;
-    if (this.#rateLimit.trySpend(isKnown ? 'known' : 'unknown', step)) {
+    const isAtKnownAddress = asker?.info.address === from;
+    if (this.#rateLimit.trySpend(isAtKnownAddress ? 'known' : 'unknown', step)) {
       this.introduce([from], { wantsAnswer: asker === undefined }, step);
     }
   }

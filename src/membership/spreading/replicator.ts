@@ -8,7 +8,7 @@
 import type { Address } from '../../base/pure/ids.ts';
 import { asMonotonic, LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Random } from '../../base/pure/random.ts';
-import { utf8Bytes } from '../../base/pure/text.ts';
+import { utf8ByteLength } from '../../base/pure/text.ts';
 import { checksumOf } from '../list/checksums.ts';
 import type { LocalMember } from '../list/local-member.ts';
 import { DEPARTED, Member } from '../list/member.ts';
@@ -74,7 +74,7 @@ export class Replicator {
   /**
    * Requests deltas for the entries that are newer than ours. Returns whether we sent a request.
    */
-  request(peer: Address, offered: readonly DigestEntry[], step: GossipStep): boolean {
+  requestDeltas(peer: Address, offered: readonly DigestEntry[], step: GossipStep): boolean {
     const wanted = offered
       .map(({ incarnation, version: theirs }) => {
         const version = this.#list.get(incarnation)?.values.version ?? 0;
@@ -109,7 +109,9 @@ export class Replicator {
   sendOwnValue(key: string, to: Address, step: GossipStep): void {
     const { incarnation, values } = this.#self;
     const entry = values.entry(key);
-    if (entry !== undefined) this.serve(to, [{ incarnation, version: entry.version - 1 }], step);
+    if (entry !== undefined) {
+      this.answerRequest(to, [{ incarnation, version: entry.version - 1 }], step);
+    }
   }
 
   /**
@@ -135,7 +137,7 @@ export class Replicator {
   }
 
   /** Answers a request with the deltas that the asker lacks. */
-  serve(to: Address, wanted: readonly Wanted[], step: GossipStep): void {
+  answerRequest(to: Address, wanted: readonly Wanted[], step: GossipStep): void {
     const deltas = wanted
       .map(({ incarnation, version }) => {
         const member = this.#list.isSelf(incarnation) ? this.#self : this.#list.get(incarnation);
@@ -215,8 +217,8 @@ function sendDeltas(
 ): void {
   const small = deltas.filter((delta) => encodedBytesMax(delta) <= DATAGRAM_PAYLOAD_BYTES);
   const large = deltas.filter((delta) => !small.includes(delta));
-  const streams = splitIntoBatches(large, STREAM_PAYLOAD_BYTES).slice(0, 1);
-  const messages = [...splitIntoBatches(small, DATAGRAM_PAYLOAD_BYTES), ...streams];
+  const tcpBatches = splitIntoBatches(large, STREAM_PAYLOAD_BYTES).slice(0, 1);
+  const messages = [...splitIntoBatches(small, DATAGRAM_PAYLOAD_BYTES), ...tcpBatches];
   for (const members of messages) step.send(to, { kind: 'member-deltas', isNews, members });
 }
 
@@ -242,9 +244,9 @@ function encodedBytesMax({ identity, delta }: MemberDelta): number {
   let bytes = 43 + versionBytes * (3 + delta.changed.length + delta.kept.length);
   for (const { key, value, ageMs } of delta.changed) {
     const ageBytes = ageMs < 2 ** 32 ? 5 : 9;
-    bytes += 5 + ageBytes + key.length + utf8Bytes(value);
+    bytes += 5 + ageBytes + key.length + utf8ByteLength(value);
   }
   if (identity === null) return bytes;
   const { name, address, meta } = identity.info;
-  return bytes + 42 + utf8Bytes(name + address + meta.zone + meta.software);
+  return bytes + 42 + utf8ByteLength(name + address + meta.zone + meta.software);
 }

@@ -81,7 +81,7 @@ export class Vouches {
     if (member.isDoubted || !this.#isRecent('offeredAnswer', this.answeredAt(member), now)) {
       return false;
     }
-    this.#queue(member, doubter);
+    this.#queueVouch(member, doubter);
     return true;
   }
 
@@ -102,15 +102,15 @@ export class Vouches {
   /**
    * Queues a vouch for each peer that shares the doubt, except `reporter`, and forgets the doubt.
    */
-  #endDoubt(member: Member, answeredAt: number, source: Member, now: MonotonicMs): void {
+  #endDoubt(member: Member, answeredAt: number, reporter: Member, now: MonotonicMs): void {
     this.#answeredAt.set(member, Math.max(answeredAt, this.answeredAt(member)));
     for (const peer of this.#peersSharingDoubt(member, now)) {
-      if (peer !== source.info.address) this.#queue(member, peer);
+      if (peer !== reporter.info.address) this.#queueVouch(member, peer);
     }
     this.#doubts.delete(member);
   }
 
-  #queue(member: Member, peer: Address): void {
+  #queueVouch(member: Member, peer: Address): void {
     this.#unsent.set(peer, (this.#unsent.get(peer) ?? new Set<Member>()).add(member));
   }
 
@@ -119,7 +119,7 @@ export class Vouches {
     return doubt && this.#isRecent('doubt', doubt.lastSharedAt, now) ? doubt.peers : [];
   }
 
-  #isRecent(what: keyof typeof AGE_MS_MAX, at: number, now: MonotonicMs): boolean {
-    return now - at < timeoutScaleOf(this.#list.timings) * AGE_MS_MAX[what];
+  #isRecent(kind: keyof typeof AGE_MS_MAX, at: number, now: MonotonicMs): boolean {
+    return now - at < timeoutScaleOf(this.#list.timings) * AGE_MS_MAX[kind];
   }
 }

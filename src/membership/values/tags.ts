@@ -2,7 +2,7 @@
 // configuration files on other hosts, so their rules are stricter than those for internal values.
 
 import type { Refusal } from '../../base/pure/refusal.ts';
-import { utf8Bytes } from '../../base/pure/text.ts';
+import { utf8ByteLength } from '../../base/pure/text.ts';
 import type { Values } from './values.ts';
 
 export const TAG_LIMITS = {
@@ -41,7 +41,7 @@ export function validateTag(name: string, value: string): Refusal {
     );
   }
   if (UNPRINTABLE.test(value)) return `the value of ${name} contains an unprintable character`;
-  const bytes = utf8Bytes(value);
+  const bytes = utf8ByteLength(value);
   if (bytes <= valueBytesMax) return null;
   return `the value of ${name} has ${bytes} bytes; the limit is ${valueBytesMax}`;
 }
@@ -54,7 +54,7 @@ export function validateTagList(tags: readonly [name: string, value: string][]):
   for (const [name, value] of tags) {
     const problem = validateTag(name, value);
     if (problem !== null) return problem;
-    totalBytes += name.length + utf8Bytes(value);
+    totalBytes += name.length + utf8ByteLength(value);
   }
   if (totalBytes <= totalBytesMax) return null;
   return `this host's tags would take ${totalBytes} bytes; the limit is ${totalBytesMax}`;

@@ -2,7 +2,7 @@
 // the receivers run the same check, so an agent can't publish something that its peers would drop.
 
 import type { Refusal } from '../../base/pure/refusal.ts';
-import { utf8Bytes, validateEncoding } from '../../base/pure/text.ts';
+import { utf8ByteLength, validateEncoding } from '../../base/pure/text.ts';
 import { tagsOf, validateTagList } from './tags.ts';
 import type { Values } from './values.ts';
 
@@ -28,7 +28,7 @@ export function validateValues(values: Values): Refusal {
     if (key.length > keyBytesMax || !KEY_PATTERN.test(key)) {
       return `${JSON.stringify(key)} is not a valid key`;
     }
-    const bytes = utf8Bytes(value);
+    const bytes = utf8ByteLength(value);
     if (bytes > valueBytesMax) return `${key} has ${bytes} bytes; the limit is ${valueBytesMax}`;
     const problem = validateEncoding(value);
     if (problem !== null) return `${key} ${problem}`;

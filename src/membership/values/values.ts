@@ -75,9 +75,9 @@ export class Values {
 
   /** Returns the same entries with versions above `version`, so that they replace older copies. */
   rewrittenAfter(version: number): Values {
-    const first = Math.min(version, REWRITE_VERSION_MAX) + 1;
-    const entries = this.entries.map((entry, i) => ({ ...entry, version: first + i }));
-    return new Values(first + entries.length, entries);
+    const firstVersion = Math.min(version, REWRITE_VERSION_MAX) + 1;
+    const entries = this.entries.map((entry, i) => ({ ...entry, version: firstVersion + i }));
+    return new Values(firstVersion + entries.length, entries);
   }
 
   /** Returns the delta that brings a copy at version `since` up to date. */

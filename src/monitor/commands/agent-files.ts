@@ -22,7 +22,7 @@ const PROPERTIES = ['ActiveState', 'ExecStart', 'Environment', 'EnvironmentFiles
 /** The unit repairs the ownership of these files before each start. */
 const REPAIRED_AT_START = [DEFAULT_KEY_FILE, keyringPath(STATE_DIR)];
 
-type Unit = Record<(typeof PROPERTIES)[number], string>;
+type UnitProperties = Record<(typeof PROPERTIES)[number], string>;
 
 /**
  * Throws a Failure or an OperationalError about the first file that the agent can't use. The check
@@ -64,7 +64,7 @@ export async function checkAgentFiles(io: Io, onlyForSettingsFile?: string): Pro
 }
 
 /** Returns a setting from the unit's command line, or else from its environment. */
-function unitSetting({ ExecStart, Environment }: Unit, name: string): string | undefined {
+function unitSetting({ ExecStart, Environment }: UnitProperties, name: string): string | undefined {
   const flag = new RegExp(` --${name}[ =](\\S+)`);
   const variable = new RegExp(`\\b${environmentName(name)}=(\\S+)`);
   return (flag.exec(ExecStart) ?? variable.exec(Environment))?.[1];
@@ -74,7 +74,7 @@ function unitSetting({ ExecStart, Environment }: Unit, name: string): string | u
  * Returns the key file or keyring that the agent will read, or null if we can't tell. This mirrors
  * the choice in agent/keys/choose-keys.ts.
  */
-function keyFileOf(unit: Unit, settingsFile: string): string | null {
+function keyFileOf(unit: UnitProperties, settingsFile: string): string | null {
   // An environment file could override any setting, and we don't read those files.
   if (unit.EnvironmentFiles !== '') return null;
   // We run as root, so `readConfigFile` would reject another user's file. That can happen with a
@@ -121,13 +121,13 @@ function repairHint(account: Account, path: string): string {
   }
   // Use the group's name. Its id differs between hosts, and the operator may run the command on all
   // of them.
-  const entry = spawnSync('getent', ['group', account.gids[0]!], { encoding: 'utf8' }).stdout;
-  const group = entry?.split(':')[0] || account.gids[0];
-  const grant = (target: string, mode: string): string =>
+  const groupLine = spawnSync('getent', ['group', account.gids[0]!], { encoding: 'utf8' }).stdout;
+  const group = groupLine?.split(':')[0] || account.gids[0];
+  const grantCommand = (target: string, mode: string): string =>
     `chgrp ${group} ${shellWord(target)} && chmod ${mode} ${shellWord(target)}`;
   return [
-    ...deniedDirectories.map((directory) => grant(directory, 'g+x')),
-    grant(path, 'g+r'),
+    ...deniedDirectories.map((directory) => grantCommand(directory, 'g+x')),
+    grantCommand(path, 'g+r'),
   ].join(' && ');
 }
 
@@ -142,8 +142,8 @@ function directoriesAbove(path: string): string[] {
  * regardless of its parents, pass it as `cwd` and test `.`. We enter `cwd` as root.
  */
 function isDenied({ uid, gids }: Account, test: '-r' | '-x', path: string, cwd = '/'): boolean {
-  const user = [`--reuid=${uid}`, `--regid=${gids[0]}`, `--groups=${gids.join(',')}`];
-  const { status, stderr } = spawnSync('setpriv', [...user, 'test', test, path], { cwd });
+  const accountFlags = [`--reuid=${uid}`, `--regid=${gids[0]}`, `--groups=${gids.join(',')}`];
+  const { status, stderr } = spawnSync('setpriv', [...accountFlags, 'test', test, path], { cwd });
   // `test` says no by exiting silently with 1. An error message means that setpriv itself has
   // failed, which tells us nothing about the path.
   return status === 1 && stderr.length === 0;

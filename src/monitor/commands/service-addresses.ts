@@ -47,7 +47,7 @@ export async function checkServiceAddresses(
       if (!canRunOn.includes(self.name)) {
         return finding(`is not tested: run this on ${canRunOn[0]}`);
       }
-      const answers = await Promise.all(ports.map((port) => isAnswered(ip, port)));
+      const answers = await Promise.all(ports.map((port) => isReachable(ip, port)));
       if (answers.includes(true)) return finding(`answers ${self.name}`);
       return isInOwnSubnet(ip)
         ? finding(
@@ -79,7 +79,7 @@ function isInOwnSubnet(ip: string): boolean {
 }
 
 /** Returns true if a TCP connection is accepted or refused. Either proves that packets arrive. */
-async function isAnswered(host: string, port: number): Promise<boolean> {
+async function isReachable(host: string, port: number): Promise<boolean> {
   const socket = connect({ host, port, signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS) });
   try {
     await once(socket, 'connect');

@@ -14,7 +14,7 @@ import {
 import type { AddressInfo } from 'node:net';
 import type { Argv } from 'yargs';
 import { errorReply, HttpError } from '../../api/http-error.ts';
-import { refuseOtherOrigins } from '../../api/servers/dns-rebinding.ts';
+import { checkHostAndOrigin } from '../../api/servers/dns-rebinding.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
 import { type AgentClient, withAgent } from '../../cli/find-agent.ts';
 import type { Io } from '../../cli/output.ts';
@@ -71,7 +71,7 @@ function authorize(
   const cookie = `quorate-${port}=${secret}`;
   try {
     // This guards against DNS rebinding, and against requests that other web sites make.
-    refuseOtherOrigins(headers, []);
+    checkHostAndOrigin(headers, []);
     if (url === `/?key=${secret}`) {
       const setCookie = `${cookie}; Path=/; HttpOnly; SameSite=Strict`;
       response.writeHead(303, { Location: '/', 'Set-Cookie': setCookie }).end();

@@ -31,7 +31,7 @@ export interface Comparison extends Exchange {
 }
 
 interface Facts extends Comparison {
-  readonly episodes: Pick<Episodes, 'untold'>;
+  readonly episodes: Pick<Episodes, 'untoldBefore'>;
   readonly doesHookWork: boolean;
 }
 
@@ -87,7 +87,7 @@ function untoldEpisodes({ situation, episodes, last }: Facts) {
     situation.nowMs - last.sentAtMs < EPISODE_MESSAGE_GAP_MS - UNTOLD_WAIT_MS;
   // Episodes from before the last message skip the gap. Its sender didn't know of them, so if they
   // waited, that host's messages could postpone them forever.
-  return episodes.untold(hasJustReportedEpisodes ? last.sentAtMs : Number.POSITIVE_INFINITY);
+  return episodes.untoldBefore(hasJustReportedEpisodes ? last.sentAtMs : Number.POSITIVE_INFINITY);
 }
 
 /** Returns whether we should send a message just to test the hook on this host (alerts.ts). */
@@ -107,10 +107,10 @@ function isReminderDue({ situation, last }: Facts): boolean {
  * Tracks which reasons apply, and when each is due. If one stops applying, its wait starts over.
  */
 export class Reasons {
-  readonly #dueAtMs = new Map<Reason, number>();
+  readonly #dueAtMsByReason = new Map<Reason, number>();
 
   get isEmpty(): boolean {
-    return this.#dueAtMs.size === 0;
+    return this.#dueAtMsByReason.size === 0;
   }
 
   /**
@@ -119,7 +119,7 @@ export class Reasons {
    * (doubts.ts).
    */
   dueAtMs(doubtsEndedAtMs: number): number {
-    const times = [...this.#dueAtMs].map(([reason, atMs]) =>
+    const times = [...this.#dueAtMsByReason].map(([reason, atMs]) =>
       reason.isSentDespiteDoubts ? atMs : Math.max(atMs, doubtsEndedAtMs),
     );
     return Math.min(...times);
@@ -128,12 +128,14 @@ export class Reasons {
   update(facts: Facts): void {
     const { nowMs } = facts.situation;
     for (const reason of REASONS) {
-      if (!reason.applies(facts)) this.#dueAtMs.delete(reason);
-      else if (!this.#dueAtMs.has(reason)) this.#dueAtMs.set(reason, nowMs + reason.waitMs);
+      if (!reason.applies(facts)) this.#dueAtMsByReason.delete(reason);
+      else if (!this.#dueAtMsByReason.has(reason)) {
+        this.#dueAtMsByReason.set(reason, nowMs + reason.waitMs);
+      }
     }
   }
 
   clear(): void {
-    this.#dueAtMs.clear();
+    this.#dueAtMsByReason.clear();
   }
 }

@@ -77,13 +77,13 @@ export class AlertSender {
   readonly #retries = new Retries();
   #state: HookState;
   /** The circumstances at the previous poll, or null before the first one. */
-  #previous: Circumstances | null = null;
+  #previousCircumstances: Circumstances | null = null;
   /** When we last saw a problem, a silent host or no majority, or else when we started. */
   #lastTroubleAtMs: number;
   /** When a problem in doubt (doubts.ts) was last the only thing wrong. */
   #lastInDoubtAtMs = Number.NEGATIVE_INFINITY;
   #lastFailingAtMs = Number.NEGATIVE_INFINITY;
-  #isRunning = false;
+  #isHookRunning = false;
 
   constructor(
     command: string,
@@ -129,7 +129,7 @@ export class AlertSender {
     if (problem.subject === this.subject && problem.host === this.#deps.view().name) return true;
     // If our hook failed recently too, the network or mail server was probably down for everybody.
     // The other host just hasn't retried yet. We still keep a failure that the last message listed.
-    const isAlreadyReported = this.#previous?.last?.open.includes(keyOf(problem));
+    const isAlreadyReported = this.#previousCircumstances?.last?.open.includes(keyOf(problem));
     return !isAlreadyReported && nowMs - this.#lastFailingAtMs < PEER_RETRY_GRACE_MS;
   }
 
@@ -182,14 +182,17 @@ export class AlertSender {
   #updateRetries(hook: HookOptions, { situation, last, hostsAhead }: Comparison): void {
     const { nowMs, hasMajority } = situation;
     const current = { hook, last, episodeCount: this.episodes.size, hasMajority };
-    if (this.#previous !== null && isWorthRetrying(this.#previous, current, hostsAhead)) {
+    if (
+      this.#previousCircumstances !== null &&
+      isWorthRetrying(this.#previousCircumstances, current, hostsAhead)
+    ) {
       this.#retries.shortenBackoff(nowMs);
     }
-    this.#previous = current;
+    this.#previousCircumstances = current;
   }
 
   #maySend({ situation: { nowMs }, hostsAhead }: Comparison): boolean {
-    if (this.#isRunning || this.#retries.isBackingOff(hostsAhead, nowMs)) return false;
+    if (this.#isHookRunning || this.#retries.isBackingOff(hostsAhead, nowMs)) return false;
     // While a problem in doubt is the only thing wrong, we can neither list it nor say that all is
     // well. So only incidents get sent. The doubt ends on all hosts at about the same time, and the
     // wait for the hosts ahead of us counts from then.
@@ -202,9 +205,9 @@ export class AlertSender {
     const { clock, hooks, onResult } = this.#deps;
     const { input, contents } = this.#compose(comparison);
 
-    this.#isRunning = true;
+    this.#isHookRunning = true;
     const failure = await hooks.run(hook, input);
-    this.#isRunning = false;
+    this.#isHookRunning = false;
 
     this.#state = stateAfterRun(failure);
     onResult();

@@ -1,7 +1,7 @@
 // Writes the text of an alert, which has to make sense to somebody who reads it the next morning.
 
 import { hasCode } from '../../agent/problems/problem-codes.ts';
-import { exactDuration, rfc3339 } from '../../base/time.ts';
+import { detailedDuration, rfc3339 } from '../../base/time.ts';
 import { groupByCodeAndSubject, summarizeGroup } from '../overview/problem-groups.ts';
 import { allClearText } from '../overview/set-aside.ts';
 import { formatNames } from '../overview/timeline.ts';
@@ -42,10 +42,10 @@ export function alertText(alert: Alert, situation: Situation): string {
   const { setAside, nowMs } = situation;
   const open = linesOf(alert.open);
   const earlier = earlierLines(alert, situation);
-  const state = stateText(alert, situation, open);
+  const headline = headlineText(alert, situation, open);
   return [
     // If no problem is open, the first "Earlier" line moves up into the summary.
-    open.length === 0 && earlier.length > 0 ? `${state}. ${earlier.shift()}` : state,
+    open.length === 0 && earlier.length > 0 ? `${headline}. ${earlier.shift()}` : headline,
     ...bullets(
       open.map(({ message, hint, sinceMs, isRecurring }) => {
         const since = `${isRecurring ? 'On and off since' : 'Since'} ${timeText(sinceMs, nowMs)}`;
@@ -62,7 +62,7 @@ export function alertText(alert: Alert, situation: Situation): string {
 }
 
 /** Returns the start of the first line: the most important fact about the current state. */
-function stateText(
+function headlineText(
   { self, isAllClear }: Alert,
   { hasMajority, problems, silentHosts, services, setAside }: Situation,
   [first, ...others]: readonly { readonly message: string }[],
@@ -126,7 +126,7 @@ function spanText(
 ): string {
   const ms = untilMs - sinceMs;
   if (ms < 1000) return `at ${timeText(sinceMs, nowMs)}`;
-  const duration = exactDuration(ms < MINUTE_MS ? ms : MINUTE_MS * Math.round(ms / MINUTE_MS));
+  const duration = detailedDuration(ms < MINUTE_MS ? ms : MINUTE_MS * Math.round(ms / MINUTE_MS));
   const how = `${isRecurring ? 'on and off ' : ''}for${isUpperBound ? ' up to' : ''}`;
   return `${how} ${duration} from ${timeText(sinceMs, nowMs)}`;
 }

@@ -10,7 +10,7 @@
 //
 // This is unrelated to a *doubt* in gossip, which is about whether a member is alive.
 
-import { RESTART_MS, WARM_UP_MS } from '../problems/problem-kinds.ts';
+import { REBOOT_MS, WARM_UP_MS } from '../problems/problem-kinds.ts';
 import type { Situation } from './alert-content.ts';
 
 /**
@@ -18,7 +18,7 @@ import type { Situation } from './alert-content.ts';
  */
 const COINCIDENCE_MS = 60_000;
 /** A doubt lasts no longer than one slow restart, even if a host restarts again and again. */
-const DOUBT_MS_MAX = RESTART_MS + WARM_UP_MS;
+const DOUBT_MS_MAX = REBOOT_MS + WARM_UP_MS;
 /**
  * A key that matches any problem. A new agent can't know which problems vanished just before it
  * started, so it assumes that all of them did.

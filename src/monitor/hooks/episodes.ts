@@ -17,7 +17,7 @@ const POLL_SKEW_MS = 10_000;
  * A problem that returns within this time counts as continuous. The agent that reports it may just
  * have restarted.
  */
-const BREAK_MS = 60_000;
+const BREAK_MIN_MS = 60_000;
 /**
  * How long we keep a `listed` episode after it ends, waiting for a message to report its duration.
  * That message might never come: the host that announces the end may not know the times.
@@ -69,11 +69,11 @@ export class Episodes {
   /** Records what a poll has found, and forgets the episodes that need no further mention. */
   update(
     situation: Situation,
-    current: ReadonlyMap<string, HostProblemJson>,
+    problemsByKey: ReadonlyMap<string, HostProblemJson>,
     exchange: Exchange,
   ): void {
     this.#recordIncidents(situation);
-    this.#recordProblems(situation, current, exchange);
+    this.#recordProblems(situation, problemsByKey, exchange);
     for (const [key, episode] of this.#byKey) {
       const status = nextStatus(key, episode, exchange.last, situation);
       if (status === 'forgotten') this.#byKey.delete(key);
@@ -92,11 +92,11 @@ export class Episodes {
 
   #recordProblems(
     situation: Situation,
-    current: ReadonlyMap<string, HostProblemJson>,
+    problemsByKey: ReadonlyMap<string, HostProblemJson>,
     { stillOpen }: Exchange,
   ): void {
     const { nowMs } = situation;
-    for (const [key, problem] of current) {
+    for (const [key, problem] of problemsByKey) {
       // A problem counts once it has outlasted its grace period, or a message has listed it.
       if (!situation.lasting.has(problem) && !stillOpen.has(key)) continue;
       // If we have restarted since the problem began, other hosts may know an earlier start.
@@ -106,16 +106,16 @@ export class Episodes {
   }
 
   #record(key: string, sighting: Sighting): void {
-    const known = this.#byKey.get(key);
-    if (known === undefined && this.#byKey.size >= EPISODES_MAX) return;
-    this.#byKey.set(key, withSighting(known, sighting));
+    const existing = this.#byKey.get(key);
+    if (existing === undefined && this.#byKey.size >= EPISODES_MAX) return;
+    this.#byKey.set(key, withSighting(existing, sighting));
   }
 
   /**
    * Returns the untold episodes last seen before `beforeMs`, except footnotes, which cause no
    * alert.
    */
-  untold(beforeMs: number): Episode[] {
+  untoldBefore(beforeMs: number): Episode[] {
     return [...this.#byKey.values()].filter(
       ({ problem, untilMs, status }) =>
         status === 'untold' && !kindOf(problem).isFootnote && untilMs < beforeMs,
@@ -125,7 +125,7 @@ export class Episodes {
   /** Returns when this problem began or last came back, or null if it is unknown or over. */
   unbrokenSince(key: string, nowMs: number): number | null {
     const episode = this.#byKey.get(key);
-    if (episode === undefined || nowMs - episode.untilMs > BREAK_MS) return null;
+    if (episode === undefined || nowMs - episode.untilMs > BREAK_MIN_MS) return null;
     return episode.unbrokenSinceMs;
   }
 
@@ -160,15 +160,15 @@ function sightingNow(key: string, problem: HostProblemJson, situation: Situation
 function nextStatus(
   key: string,
   episode: Episode,
-  last: Receipt | null,
+  lastReceipt: Receipt | null,
   { hasMajority, nowMs }: Situation,
 ): Status | 'forgotten' {
-  if (last !== null && hasReportedEnd(last, episode)) return 'forgotten';
+  if (lastReceipt !== null && hasReportedEnd(lastReceipt, episode)) return 'forgotten';
 
   const isListed = episode.status === 'listed';
   // Once we have lost the majority, we can't see the problem and won't learn when it ends.
   if (isListed && episode.hadMajority && !hasMajority) return 'forgotten';
-  if (last?.open.includes(key)) return 'listed';
+  if (lastReceipt?.open.includes(key)) return 'listed';
   if (isListed && nowMs - episode.untilMs > LISTED_RETENTION_MS) return 'forgotten';
   return episode.status;
 }
@@ -176,37 +176,37 @@ function nextStatus(
 /**
  * Returns whether the receipt lists this episode as over, and the problem hasn't returned since.
  */
-function hasReportedEnd(message: Receipt, episode: Episode): boolean {
-  return message.earlier.includes(episode.id) && message.sentAtMs >= episode.untilMs - POLL_SKEW_MS;
+function hasReportedEnd(receipt: Receipt, episode: Episode): boolean {
+  return receipt.earlier.includes(episode.id) && receipt.sentAtMs >= episode.untilMs - POLL_SKEW_MS;
 }
 
 /**
  * Adds a sighting to an episode, or begins a new episode. The status is reset to `untold`.
  * `nextStatus` changes it to `listed` if the last message has the problem as open.
  */
-function withSighting(before: Episode | undefined, next: Sighting): Episode {
-  const begun: Episode = {
-    ...next,
-    unbrokenSinceMs: next.sinceMs,
+function withSighting(previous: Episode | undefined, sighting: Sighting): Episode {
+  const newEpisode: Episode = {
+    ...sighting,
+    unbrokenSinceMs: sighting.sinceMs,
     isRecurring: false,
     status: 'untold',
   };
-  if (before === undefined) return begun;
+  if (previous === undefined) return newEpisode;
 
-  const sinceMs = Math.min(before.sinceMs, next.sinceMs);
-  const isAfterBreak = next.sinceMs - before.untilMs > BREAK_MS;
-  if (isAfterBreak) return { ...begun, sinceMs, isRecurring: true };
+  const sinceMs = Math.min(previous.sinceMs, sighting.sinceMs);
+  const isAfterBreak = sighting.sinceMs - previous.untilMs > BREAK_MIN_MS;
+  if (isAfterBreak) return { ...newEpisode, sinceMs, isRecurring: true };
 
   // Keep the first text, which gives the cause. A later one may only say that the service is
   // starting.
-  const keepsWording = before.id === next.id && !next.isCorrection;
+  const keepsWording = previous.id === sighting.id && !sighting.isCorrection;
   return {
-    ...begun,
-    problem: keepsWording ? before.problem : next.problem,
+    ...newEpisode,
+    problem: keepsWording ? previous.problem : sighting.problem,
     sinceMs,
-    untilMs: Math.max(before.untilMs, next.untilMs),
-    unbrokenSinceMs: Math.min(before.unbrokenSinceMs, next.sinceMs),
-    isRecurring: before.isRecurring,
-    isIncident: next.isIncident || (before.isIncident && before.status === 'untold'),
+    untilMs: Math.max(previous.untilMs, sighting.untilMs),
+    unbrokenSinceMs: Math.min(previous.unbrokenSinceMs, sighting.sinceMs),
+    isRecurring: previous.isRecurring,
+    isIncident: sighting.isIncident || (previous.isIncident && previous.status === 'untold'),
   };
 }

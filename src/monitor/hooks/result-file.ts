@@ -22,7 +22,7 @@ export class ResultFile {
     ageMs: 0,
   };
   readonly #path: string | null;
-  #writing = Promise.resolve();
+  #writeQueue = Promise.resolve();
 
   constructor(stateDir: string | null) {
     this.#path = stateDir === null ? null : join(stateDir, 'hooks.json');
@@ -34,7 +34,7 @@ export class ResultFile {
   }
 
   save(results: Results): void {
-    this.#write((path) => replaceDurably(SYSTEM_FILES, path, `${JSON.stringify(results)}\n`));
+    this.#queueWrite((path) => replaceDurably(SYSTEM_FILES, path, `${JSON.stringify(results)}\n`));
   }
 
   /**
@@ -42,12 +42,12 @@ export class ResultFile {
    * record of when the outage began.
    */
   touch(): void {
-    this.#write((path) => utimes(path, new Date(), new Date()));
+    this.#queueWrite((path) => utimes(path, new Date(), new Date()));
   }
 
   /** Runs writes one at a time, so that a hung disk can't block Node's whole thread pool. */
-  #write(action: (path: string) => Promise<void>): void {
+  #queueWrite(action: (path: string) => Promise<void>): void {
     const path = this.#path;
-    if (path !== null) this.#writing = this.#writing.then(() => action(path)).catch(() => {});
+    if (path !== null) this.#writeQueue = this.#writeQueue.then(() => action(path)).catch(() => {});
   }
 }

@@ -7,7 +7,7 @@ import { counter, type Family, gauge } from './text-format.ts';
 export function processFamilies(): Family[] {
   const { user, system } = process.cpuUsage();
   const { rss, heapUsed, heapTotal } = process.memoryUsage();
-  const virtualKiB = numberInProc('status', /^VmSize:\s+(\d+) kB/m);
+  const virtualKiB = readProcNumber('status', /^VmSize:\s+(\d+) kB/m);
   return [
     counter(
       'process_cpu_seconds_total',
@@ -28,12 +28,12 @@ export function processFamilies(): Family[] {
     gauge(
       'process_open_fds',
       'Number of open file descriptors.',
-      ifAvailable(() => readdirSync('/proc/self/fd').length),
+      tryRead(() => readdirSync('/proc/self/fd').length),
     ),
     gauge(
       'process_max_fds',
       'Maximum number of open file descriptors.',
-      numberInProc('limits', /^Max open files\s+(\d+)/m),
+      readProcNumber('limits', /^Max open files\s+(\d+)/m),
     ),
     gauge('nodejs_heap_size_used_bytes', 'JavaScript heap in use, in bytes.', heapUsed),
     gauge('nodejs_heap_size_total_bytes', 'JavaScript heap allocated, in bytes.', heapTotal),
@@ -41,8 +41,8 @@ export function processFamilies(): Family[] {
 }
 
 /** Returns the number that `pattern` captures in /proc/self/`file`, or undefined if that fails. */
-function numberInProc(file: string, pattern: RegExp): number | undefined {
-  const match = ifAvailable(() => pattern.exec(readFileSync(`/proc/self/${file}`, 'utf8')));
+function readProcNumber(file: string, pattern: RegExp): number | undefined {
+  const match = tryRead(() => pattern.exec(readFileSync(`/proc/self/${file}`, 'utf8')));
   return match ? Number(match[1]) : undefined;
 }
 
@@ -50,7 +50,7 @@ function numberInProc(file: string, pattern: RegExp): number | undefined {
  * Returns the result of `read`, or undefined if it throws. Reading /proc fails on systems other
  * than Linux, and when we run out of file descriptors.
  */
-function ifAvailable<T>(read: () => T): T | undefined {
+function tryRead<T>(read: () => T): T | undefined {
   try {
     return read();
   } catch {

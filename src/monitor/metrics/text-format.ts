@@ -22,11 +22,11 @@ export interface Family {
 type Reading = readonly Sample[] | number | boolean | undefined;
 
 export function gauge(name: string, help: string, reading: Reading): Family {
-  return { name, type: 'gauge', help, samples: samplesIn(reading) };
+  return { name, type: 'gauge', help, samples: toSamples(reading) };
 }
 
 export function counter(name: `${string}_total`, help: string, reading: Reading): Family {
-  return { name, type: 'counter', help, samples: samplesIn(reading) };
+  return { name, type: 'counter', help, samples: toSamples(reading) };
 }
 
 export function histogram(
@@ -54,7 +54,7 @@ export function formatFamily({ name, type, help, samples }: Family): string {
   return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join('')}`;
 }
 
-function samplesIn(reading: Reading): readonly Sample[] {
+function toSamples(reading: Reading): readonly Sample[] {
   if (reading === undefined) return [];
   return typeof reading === 'object' ? reading : [[{}, Number(reading)]];
 }

@@ -18,9 +18,11 @@ const SUBJECTS_MAX = 3;
  */
 export function groupProblems(
   problems: readonly HostProblemJson[],
-  self: string | null,
+  ownName: string | null,
 ): ProblemGroupJson[] {
-  return groupByCodeAndSubject(problems, SUBJECTS_MAX).map((group) => summarizeGroup(group, self));
+  return groupByCodeAndSubject(problems, SUBJECTS_MAX).map((group) =>
+    summarizeGroup(group, ownName),
+  );
 }
 
 /**
@@ -53,10 +55,10 @@ export function groupByCodeAndSubject<Problem extends HostProblemJson>(
  */
 export function summarizeGroup(
   group: readonly HostProblemJson[],
-  self: string | null,
+  ownName: string | null,
 ): ProblemGroupJson {
   const { host, message, hint, subject } = group[0]!;
-  const names = (field: 'host' | 'subject', problems = group): string =>
+  const formatDistinct = (field: 'host' | 'subject', problems = group): string =>
     formatNames([
       ...new Set(problems.map((problem) => problem[field] ?? null).filter((name) => name !== null)),
     ]);
@@ -64,10 +66,12 @@ export function summarizeGroup(
   const otherMessage = group.filter((problem) => problem.message !== message);
   const otherSubject = group.filter((problem) => problem.subject !== subject);
   const hostPrefix =
-    host === null || names('host') === self ? '' : `${names('host', sameMessage)}: `;
+    host === null || formatDistinct('host') === ownName
+      ? ''
+      : `${formatDistinct('host', sameMessage)}: `;
   const [similarSubjects, similarHosts] = [
-    names('subject', otherSubject),
-    names('host', otherMessage),
+    formatDistinct('subject', otherSubject),
+    formatDistinct('host', otherMessage),
   ];
   // This yields a text such as ` with web and db on B`. Each half is left out if it has no names.
   const similarText = `${similarSubjects && ` with ${similarSubjects}`}${similarHosts && ` on ${similarHosts}`}`;

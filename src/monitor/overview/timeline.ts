@@ -139,10 +139,10 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
 function statementFor(
   event: LoggedEvent,
   tone: ToneJson,
-  recent: readonly LineType[],
+  recentTypes: readonly LineType[],
 ): Statement | null {
   const { type, member, previousHolder = member, unheldMs = 0 } = event;
-  if (OMITTED_AFTER[type]?.some((earlier) => recent.includes(earlier))) return null;
+  if (OMITTED_AFTER[type]?.some((earlier) => recentTypes.includes(earlier))) return null;
 
   const suffix = event.isLate ? ' while this host was away' : '';
   const text = (subjects: string, isPlural: boolean): string =>
@@ -151,7 +151,7 @@ function statementFor(
   const isTakeover = type === 'lock-acquired' && previousHolder !== member;
   if (!isTakeover) return { type, tone, text, unheldMs: 0 };
   return {
-    type: recent.includes('lock-lost') ? 'failover' : type,
+    type: recentTypes.includes('lock-lost') ? 'failover' : type,
     tone: 'healthy',
     text,
     unheldMs,
@@ -192,18 +192,18 @@ class Timeline {
    */
   add(statement: Statement, subject: string, atMs: number): void {
     const template = statement.text('…', false);
-    const similar = this.#lines.findLast(
+    const matchingLine = this.#lines.findLast(
       (line) =>
         line.type === statement.type &&
         line.template === template &&
         line.subjects.size > 0 &&
         atMs - line.atMs <= GROUP_WINDOW_MS,
     );
-    if (similar === undefined) {
+    if (matchingLine === undefined) {
       this.#lines.push({ ...statement, atMs, template, subjects: new Set([subject]) });
     } else {
-      similar.subjects.add(subject);
-      similar.unheldMs = Math.max(similar.unheldMs, statement.unheldMs);
+      matchingLine.subjects.add(subject);
+      matchingLine.unheldMs = Math.max(matchingLine.unheldMs, statement.unheldMs);
     }
   }
 }
@@ -213,11 +213,11 @@ function isRecent(line: Line, atMs: number): boolean {
 }
 
 function lineJson({ atMs, tone, subjects, text, unheldMs }: Line): IncidentJson {
-  const gap = unheldMs >= 1000 ? ` within ${(unheldMs / 1000).toFixed(1)} s` : '';
+  const gapText = unheldMs >= 1000 ? ` within ${(unheldMs / 1000).toFixed(1)} s` : '';
   return {
     occurredAt: new Date(atMs).toISOString(),
     tone,
-    text: text(formatNames([...subjects]), subjects.size > 1) + gap,
+    text: text(formatNames([...subjects]), subjects.size > 1) + gapText,
   };
 }
 
@@ -243,9 +243,9 @@ export function formatNames(names: readonly string[]): string {
 
 /** Returns true if `next` is `name` with its final number increased by one, as `s3` is to `s2`. */
 function isSuccessor(name: string, next: string): boolean {
-  const numbered = /^(.*?)(\d{1,9})$/;
-  const first = numbered.exec(name);
-  const second = numbered.exec(next);
+  const numberedNamePattern = /^(.*?)(\d{1,9})$/;
+  const first = numberedNamePattern.exec(name);
+  const second = numberedNamePattern.exec(next);
   if (first === null || second === null) return false;
   return first[1] === second[1] && Number(first[2]) + 1 === Number(second[2]);
 }

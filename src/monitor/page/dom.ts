@@ -15,7 +15,7 @@ export function byId<T extends Element = HTMLElement>(id: string): T {
 }
 
 /** Creates an element with a class and children. Strings are inserted as text, never as HTML. */
-export function make<Tag extends keyof HTMLElementTagNameMap>(
+export function makeElement<Tag extends keyof HTMLElementTagNameMap>(
   tag: Tag,
   className = '',
   ...children: (Node | string)[]

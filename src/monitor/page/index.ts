@@ -18,19 +18,19 @@ export interface Page {
   readonly body: string;
 }
 
-let page: Page | null = null;
+let cachedPage: Page | null = null;
 
 /** Returns the page's headers and body, which we assemble on the first call and then cache. */
 export function webPage(): Page {
-  page ??= pageOf(PAGE);
-  return page;
+  cachedPage ??= assemblePage(PAGE);
+  return cachedPage;
 }
 
-function pageOf({ html, css, js }: PageSources): Page {
+function assemblePage({ html, css, js }: PageSources): Page {
   const policy = [
     "default-src 'none'",
-    `script-src ${hashOf(js)}`,
-    `style-src ${hashOf(css)}`,
+    `script-src ${policyHashOf(js)}`,
+    `style-src ${policyHashOf(css)}`,
     "connect-src 'self'",
     "base-uri 'none'",
     "form-action 'none'",
@@ -50,6 +50,6 @@ function pageOf({ html, css, js }: PageSources): Page {
 }
 
 /** Returns the hash of an inline script or style, in the form that the policy expects. */
-function hashOf(text: string): string {
+function policyHashOf(text: string): string {
   return `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
 }

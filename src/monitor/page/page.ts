@@ -20,7 +20,7 @@ import type {
   ProblemGroupJson,
   WorkJson,
 } from '../monitor-types.ts';
-import { byId, make, select, setChildren, setText } from './dom.ts';
+import { byId, makeElement, select, setChildren, setText } from './dom.ts';
 
 /** After this long without an answer, we show the agent, or a voter, as not answering. */
 const STALE_MS = 4000;
@@ -55,7 +55,7 @@ const searchBox = byId<HTMLInputElement>('filter');
 /** The last answer to GET /v1/overview. */
 let overview: OverviewJson | null = null;
 /** When we requested `overview`, or when the page loaded if there is none yet. */
-let overviewAtMs = performance.now();
+let overviewRequestedAtMs = performance.now();
 /** The last answer to GET /v1/members. Unlike the overview, it has every host. */
 let memberList: Pick<MembersJson, 'members' | 'isCutOff' | 'eventId'> = {
   members: [],
@@ -90,7 +90,7 @@ function abbreviateList(names: readonly string[]): string {
  * instead that the agent isn't answering.
  */
 function showHeader(): void {
-  const ageMs = performance.now() - overviewAtMs;
+  const ageMs = performance.now() - overviewRequestedAtMs;
   const isStale = ageMs > STALE_MS;
   if (overview === null && !isStale) return;
   const name = overview?.status.name ?? 'the agent';
@@ -125,13 +125,15 @@ function showHeader(): void {
 
 /** Shows the first PROBLEMS_MAX problems with their hints, and counts the rest. */
 function showProblems(problems: readonly ProblemGroupJson[]): void {
-  const more = {
+  const overflowNote = {
     message: `and ${problems.length - PROBLEMS_MAX} more`,
     hint: 'see all: quorate status',
   };
   const shown =
-    problems.length > PROBLEMS_MAX ? [...problems.slice(0, PROBLEMS_MAX), more] : problems;
-  const items = shown.map(({ message, hint }) => make('li', '', message, make('p', '', hint)));
+    problems.length > PROBLEMS_MAX ? [...problems.slice(0, PROBLEMS_MAX), overflowNote] : problems;
+  const items = shown.map(({ message, hint }) =>
+    makeElement('li', '', message, makeElement('p', '', hint)),
+  );
   // Leave an unchanged list alone, so that the user can select a hint's command and copy it.
   const list = byId('problems');
   const textOf = (elements: Iterable<Element>) =>
@@ -140,16 +142,16 @@ function showProblems(problems: readonly ProblemGroupJson[]): void {
 }
 
 /** Lists the voters in the header, and marks those that haven't acknowledged the agent lately. */
-function showVoters({ id: self, clusterState }: StatusJson): void {
+function showVoters({ id: selfId, clusterState }: StatusJson): void {
   const voters = (clusterState?.voters ?? []).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const items = voters.map(({ id, name, ackAgeMs }) => {
-    const isAnswering = id === self || (ackAgeMs !== null && ackAgeMs < STALE_MS);
+    const isAnswering = id === selfId || (ackAgeMs !== null && ackAgeMs < STALE_MS);
     // The agent reports a voter's id as its name until it has learned the real name.
-    const shown = name === id ? `${id.slice(0, 8)}…` : name;
-    return make(
+    const label = name === id ? `${id.slice(0, 8)}…` : name;
+    return makeElement(
       'li',
       isAnswering ? 'voter' : 'voter silent',
-      isAnswering ? shown : `${shown} is silent`,
+      isAnswering ? label : `${label} is silent`,
     );
   });
   byId('voters').replaceChildren(...items);
@@ -162,8 +164,8 @@ function showVoters({ id: self, clusterState }: StatusJson): void {
  */
 function showWork({ status, work, hosts }: OverviewJson): void {
   byId('work').parentElement!.hidden = work.length === 0;
-  const isKnown = status.state === 'quorate';
-  setText(byId('work-head'), isKnown ? 'What runs where' : 'What ran where, as last known');
+  const isCurrent = status.state === 'quorate';
+  setText(byId('work-head'), isCurrent ? 'What runs where' : 'What ran where, as last known');
   const isLong = work.length > WORK_ROWS_MAX;
   const isRunningNormally = ({ note }: WorkJson) => note === '';
   const normalWorkOf = ({ runs }: HostJson) =>
@@ -182,17 +184,17 @@ function showWork({ status, work, hosts }: OverviewJson): void {
 }
 
 /** Returns one row for all of a host's services and locks, with the range of their durations. */
-function collapsedWorkRow(host: string, services: readonly WorkJson[]): HTMLElement {
-  const ages = services
+function collapsedWorkRow(host: string, items: readonly WorkJson[]): HTMLElement {
+  const ages = items
     .map(({ forMs }) => forMs)
     .filter((ms) => ms !== null)
     .sort((a, b) => a - b);
   const ageText = (ms: number | undefined) => (ms === undefined ? '' : formatDuration(ms));
   const shortest = ageText(ages[0]);
   const longest = ageText(ages.at(-1));
-  const since = shortest === longest ? shortest : `${shortest} to ${longest}`;
-  const names = services.map(({ name }) => name).join(', ');
-  return tableRow('running', [names, host, since, '']);
+  const duration = shortest === longest ? shortest : `${shortest} to ${longest}`;
+  const names = items.map(({ name }) => name).join(', ');
+  return tableRow('running', [names, host, duration, '']);
 }
 
 /**
@@ -200,18 +202,18 @@ function collapsedWorkRow(host: string, services: readonly WorkJson[]): HTMLElem
  * `failing: …`, which replaces the columns after its name.
  */
 function workRow({ name, state, hosts, forMs, note, next }: WorkJson): HTMLElement {
-  const since = forMs === null ? '' : formatDuration(forMs);
+  const duration = forMs === null ? '' : formatDuration(forMs);
   if (note === '') {
-    return tableRow(state, [name, abbreviateList(hosts), since, successorsText(next)]);
+    return tableRow(state, [name, abbreviateList(hosts), duration, successorsText(next)]);
   }
   const hasEnded = state === 'stopped' || state === 'done';
-  const cell = make('td', '', hasEnded ? `${note} ${since} ago` : note);
+  const cell = makeElement('td', '', hasEnded ? `${note} ${duration} ago` : note);
   cell.colSpan = 3;
-  return make('tr', state, make('td', '', name), cell);
+  return makeElement('tr', state, makeElement('td', '', name), cell);
 }
 
 function tableRow(state: WorkJson['state'], cells: readonly string[]): HTMLElement {
-  return make('tr', state, ...cells.map((text) => make('td', '', text)));
+  return makeElement('tr', state, ...cells.map((text) => makeElement('td', '', text)));
 }
 
 /** Returns the text for the column "Could take over". `hosts` is null if unknown. */
@@ -299,18 +301,24 @@ function showZones(hosts: readonly HostJson[], matches: ReadonlySet<HostJson>): 
   const zones = new Map<string, HostJson[]>(hosts.map(({ zone }) => [zone, []]));
   for (const host of hosts) zones.get(host.zone)!.push(host);
   const dotOf = (host: HostJson) => {
-    const dot = make('i', matches.has(host) ? colorOf(host) : `${colorOf(host)} dimmed`);
+    const dot = makeElement('i', matches.has(host) ? colorOf(host) : `${colorOf(host)} dimmed`);
     dot.title = `${host.name}: ${[host.shown, badgeText(host)].filter(Boolean).join(', ')}`;
     dot.dataset.id = host.id;
     return dot;
   };
   const blocks = [...zones.keys()].sort().map((zone, i) => {
     const inZone = zones.get(zone)!;
-    const dots = make('div', 'dots', ...inZone.map(dotOf));
+    const dots = makeElement('div', 'dots', ...inZone.map(dotOf));
     // Screen readers get the counts instead.
     dots.ariaHidden = 'true';
-    const label = make('p', '', make('b', '', zone || 'No zone'), ' ', statesText(inZone));
-    const block = make('div', '', label, dots);
+    const label = makeElement(
+      'p',
+      '',
+      makeElement('b', '', zone || 'No zone'),
+      ' ',
+      statesText(inZone),
+    );
+    const block = makeElement('div', '', label, dots);
     // Keep a zone's old element if nothing has changed, because replacing a dot under the pointer
     // would close its tooltip.
     const current = byId('zones').children[i];
@@ -321,9 +329,9 @@ function showZones(hosts: readonly HostJson[], matches: ReadonlySet<HostJson>): 
 
 /** Returns the note that says how many hosts match the search, and whether some have no tile. */
 function searchResultText(foundCount: number, total: number): string {
-  const matches = foundCount < total ? `Found ${foundCount} of ${total} hosts. ` : '';
-  if (foundCount <= TILES_MAX) return matches;
-  return `${matches}Showing ${TILES_MAX}, with voters and hosts in trouble first.`;
+  const matchNote = foundCount < total ? `Found ${foundCount} of ${total} hosts. ` : '';
+  if (foundCount <= TILES_MAX) return matchNote;
+  return `${matchNote}Showing ${TILES_MAX}, with voters and hosts in trouble first.`;
 }
 
 /** Each host's tile, by the host's id. Reusing the tiles preserves the keyboard focus. */
@@ -358,12 +366,12 @@ function showHosts(overview: OverviewJson | null): void {
 /** Creates an empty tile. `updateTile` finds its lines by their CSS class. */
 function createTile(id: string): HTMLElement {
   const lines = ['state', 'address', 'loads', 'runs', 'badge', 'tags', 'heartbeat'].map((line) =>
-    make('span', line),
+    makeElement('span', line),
   );
-  const tile = make(
+  const tile = makeElement(
     'button',
     '',
-    make('b', 'name'),
+    makeElement('b', 'name'),
     ...lines,
     createGauge('load'),
     createGauge('phi'),
@@ -415,12 +423,12 @@ function badgeText({ shown, drained, isUnstable }: HostJson): string {
 
 /** Creates an empty gauge, which consists of a label, a bar and a number. */
 function createGauge(label: string): HTMLElement {
-  return make(
+  return makeElement(
     'span',
     `gauge ${label}`,
     label,
-    make('span', 'bar', make('span')),
-    make('span', 'value'),
+    makeElement('span', 'bar', makeElement('span')),
+    makeElement('span', 'value'),
   );
 }
 
@@ -443,7 +451,7 @@ function knowsVoters({ state }: StatusJson): boolean {
 }
 
 /** Returns the dialog's "Voter" text, or an empty string if the agent can't know. */
-function votesText({ isVoter, isWitness, isGossipOnly }: HostJson, status: StatusJson): string {
+function voterText({ isVoter, isWitness, isGossipOnly }: HostJson, status: StatusJson): string {
   if (isGossipOnly) return 'no, it only gossips';
   if (!knowsVoters(status)) return '';
   if (!isVoter) return 'no';
@@ -456,9 +464,11 @@ function showHostDialog(id: string): void {
   if (host === undefined) return;
   const rows = detailsOf(host, overview.status)
     .filter(([, value]) => value !== '')
-    .map(([label, value]) => make('tr', '', make('th', '', label), make('td', '', value)));
+    .map(([label, value]) =>
+      makeElement('tr', '', makeElement('th', '', label), makeElement('td', '', value)),
+    );
   setText(select('#host h2'), host.name);
-  select('#host table').replaceChildren(make('tbody', '', ...rows));
+  select('#host table').replaceChildren(makeElement('tbody', '', ...rows));
   byId<HTMLDialogElement>('host').showModal();
 }
 
@@ -474,7 +484,7 @@ function detailsOf(host: HostJson, status: StatusJson): [label: string, value: s
     ['Unstable', host.isUnstable ? 'it loses packets, or its link keeps going down' : ''],
     ['Runs', runs.join(', ')],
     ['Leader', knowsVoters(status) ? (role === 'leader' ? 'yes' : 'no') : ''],
-    ['Voter', votesText(host, status)],
+    ['Voter', voterText(host, status)],
     ['Address', address],
     ['Tags', tagWords(host).join(', ')],
     ['Phi', phi === null ? '' : `${phiText(phi)} (suspect from ${PHI_SUSPECT})`],
@@ -493,7 +503,7 @@ const ARROW_STEPS: Readonly<Record<string, number>> = {
 };
 
 /** Moves the focus to the next or previous tile if the key is an arrow key. */
-function moveAmongHosts(event: KeyboardEvent): void {
+function moveTileFocus(event: KeyboardEvent): void {
   const buttons = [...byId('hosts').querySelectorAll('button')];
   const step = ARROW_STEPS[event.key];
   if (step === undefined || !(event.target instanceof HTMLButtonElement)) return;
@@ -512,12 +522,12 @@ function showTimeline(timeline: readonly IncidentJson[]): void {
   let day = dayText(new Date());
   const items = timeline.flatMap(({ occurredAt, tone, text }) => {
     const at = new Date(occurredAt);
-    const label = make('time', '', at.toLocaleTimeString([], { hourCycle: 'h23' }));
+    const label = makeElement('time', '', at.toLocaleTimeString([], { hourCycle: 'h23' }));
     label.dateTime = occurredAt;
-    const item = make('li', tone, label, text);
+    const item = makeElement('li', tone, label, text);
     if (dayText(at) === day) return [item];
     day = dayText(at);
-    return [make('li', 'day', day), item];
+    return [makeElement('li', 'day', day), item];
   });
   byId('story').replaceChildren(...items);
 }
@@ -528,7 +538,7 @@ async function refreshOverview(): Promise<void> {
   const sentAtMs = performance.now();
   try {
     overview = await fetchJson<OverviewJson>('/v1/overview');
-    overviewAtMs = sentAtMs;
+    overviewRequestedAtMs = sentAtMs;
     showVoters(overview.status);
     showWork(overview);
     showTimeline(overview.timeline);
@@ -559,7 +569,7 @@ byId('zones').addEventListener('click', ({ target }) => {
   if (target instanceof HTMLElement && target.dataset.id) showHostDialog(target.dataset.id);
 });
 searchBox.addEventListener('input', () => showHosts(overview));
-byId('hosts').addEventListener('keydown', moveAmongHosts);
+byId('hosts').addEventListener('keydown', moveTileFocus);
 document.addEventListener('visibilitychange', refreshOverview);
 setInterval(showHeader, 500);
 setInterval(refreshOverview, 2000);

@@ -67,7 +67,7 @@ function failingChecks(view: NodeView, now: MonotonicMs): Map<string, FailingChe
     .filter((host) => uptimeMsOf(view.measure(host, now)) >= STARTUP_MS);
   const checks = new Map<string, FailingCheck[]>();
   for (const { name, values } of hosts) {
-    for (const { key, setAt } of values.entries.filter(isFailure)) {
+    for (const { key, setAt } of values.entries.filter(isFailingTagMark)) {
       const tag = key.slice(FAILING_TAG_PREFIX.length);
       if (!checks.has(tag)) checks.set(tag, []);
       checks.get(tag)!.push({ host: name, since: setAt });
@@ -77,10 +77,10 @@ function failingChecks(view: NodeView, now: MonotonicMs): Map<string, FailingChe
 }
 
 function hasFailingCheck({ isGossipOnly, isReachable, values }: MemberRow): boolean {
-  return isGossipOnly && isReachable && values.entries.some(isFailure);
+  return isGossipOnly && isReachable && values.entries.some(isFailingTagMark);
 }
 
-function isFailure({ key }: Entry): boolean {
+function isFailingTagMark({ key }: Entry): boolean {
   return key.startsWith(FAILING_TAG_PREFIX);
 }
 

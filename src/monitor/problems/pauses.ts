@@ -79,15 +79,15 @@ export function fencingPauseMs(
   if (pause === null) return null;
   // The lease must have been lost during the pause, or within `failMs` after it. The voters declare
   // a host failed during a long pause. After a shorter one, the host gives up by itself.
-  const afterEndMs = atMs - (now - pause.ageMs);
-  return afterEndMs >= -pause.ms && afterEndMs <= view.timings.failMs ? pause.ms : null;
+  const sincePauseEndMs = atMs - (now - pause.ageMs);
+  return sincePauseEndMs >= -pause.ms && sincePauseEndMs <= view.timings.failMs ? pause.ms : null;
 }
 
 /**
  * Adds a possible cause to the problem of an interrupted or timed-out job, if its host had a pause
  * after the run began.
  */
-export function withPause(
+export function withPauseAsCause(
   failedJob: HostProblemJson,
   view: NodeView,
   clock: Pick<Clock, 'nowMs' | 'wallClockMs'>,
@@ -110,15 +110,15 @@ export function withPause(
 
 /** Returns advice on how to avoid or survive a pause of this length. */
 export function pauseHint(ms: number, { profile }: Timings): string {
-  const wanMs = pauseLimitMs(PROFILES.wan);
+  const wanLimitMs = pauseLimitMs(PROFILES.wan);
   const prevention =
-    `no profile rides out more than ${wanMs / 1000} s, so look for snapshots, swapping or a ` +
+    `no profile rides out more than ${wanLimitMs / 1000} s, so look for snapshots, swapping or a ` +
     'CPU limit on that host, and drain it before a planned pause';
   if (profile === 'wan') return prevention;
   // We mention `wan` even if this pause is too long for it, because the host may have shorter
   // pauses too.
-  return ms <= wanMs
-    ? `to ride out pauses of up to ${wanMs / 1000} s: quorate profile wan`
+  return ms <= wanLimitMs
+    ? `to ride out pauses of up to ${wanLimitMs / 1000} s: quorate profile wan`
     : `${prevention}. For shorter pauses: quorate profile wan`;
 }
 

@@ -96,7 +96,7 @@ export class Keyring {
   }
 
   /** Returns the keyring in the text format, which includes the secrets. */
-  print(): string {
+  toText(): string {
     const lines = this.all.map(({ key, sinceMs, dropAtMs, isShared }) => {
       const words = [key.reveal()];
       if (sinceMs !== null) words.push(`since=${new Date(sinceMs).toISOString()}`);
@@ -144,7 +144,7 @@ export class Keyring {
    * Operators respond to a leak by switching to a key that they copied by hand. So if the new key
    * isn't shared, we stop sharing the previous one, and drop all others at once.
    */
-  use(id: number, nowMs: number): Keyring {
+  switchTo(id: number, nowMs: number): Keyring {
     const next = this.get(id);
     if (next === undefined || next === this.first) return this;
     const first = { ...next, dropAtMs: null };

@@ -10,18 +10,18 @@ const REMEMBERED_COUNT = 64;
 export const REORDERING_US_MAX = 10_000_000;
 
 export class ReplayFilter {
-  readonly #highest = new Float64Array(REMEMBERED_COUNT);
+  readonly #highestNumbers = new Float64Array(REMEMBERED_COUNT);
   /** The index of the smallest number in `#highestNumbers`, which we replace next. */
   #smallestIndex = 0;
 
   constructor(firstNumber: number) {
     // Earlier packets may still arrive out of order, so start well below the first number.
-    this.#highest.fill(firstNumber - REORDERING_US_MAX);
+    this.#highestNumbers.fill(firstNumber - REORDERING_US_MAX);
   }
 
   /** Records a packet number and returns true, unless it is a duplicate or too old to tell. */
   accept(number: number): boolean {
-    const highest = this.#highest;
+    const highest = this.#highestNumbers;
     if (number <= highest[this.#smallestIndex]! || highest.includes(number)) return false;
 
     highest[this.#smallestIndex] = number;

@@ -19,11 +19,11 @@ export class KeyDerivation {
   /** AES-256 in ECB mode, for single blocks. */
   readonly #aes: Cipher;
   /** K1 in the specification. */
-  readonly #subkey: Uint8Array;
+  readonly #cmacSubkey: Uint8Array;
 
   constructor(key: Uint8Array) {
     this.#aes = createCipheriv('aes-256-ecb', key, null).setAutoPadding(false);
-    this.#subkey = doubleBlock(this.#aes.update(new Uint8Array(BLOCK_BYTES)));
+    this.#cmacSubkey = doubleBlock(this.#aes.update(new Uint8Array(BLOCK_BYTES)));
   }
 
   /** Derives the GCM key for the first half of a nonce. */
@@ -33,7 +33,7 @@ export class KeyDerivation {
       // Each block starts with a 16-bit counter, the label 'X', and a zero byte.
       blocks.set([0, i + 1, 0x58, 0], at);
       blocks.set(firstHalf, at + 4);
-      for (let j = 0; j < BLOCK_BYTES; j++) blocks[at + j]! ^= this.#subkey[j]!;
+      for (let j = 0; j < BLOCK_BYTES; j++) blocks[at + j]! ^= this.#cmacSubkey[j]!;
     }
     return this.#aes.update(blocks);
   }

@@ -7,7 +7,7 @@ import { escapeText, type Io } from '../../cli/output.ts';
 import { startInForeground } from './foreground.ts';
 
 /** How long we wait for a new cluster to become quorate before we go on regardless. */
-const LEASE_WAIT_TIMEOUT_MS = 2000;
+const QUORUM_TIMEOUT_MS = 2000;
 
 /**
  * Implements `quorate agent --dev -- npm test`. The agent lives as long as the command, which finds
@@ -40,7 +40,7 @@ export async function waitUntilQuorate({ handle }: Pick<RunningAgent, 'handle'>)
       stopListening();
       resolve();
     };
-    const timeout = setTimeout(done, LEASE_WAIT_TIMEOUT_MS);
+    const timeout = setTimeout(done, QUORUM_TIMEOUT_MS);
     const stopListening = handle.events.subscribe(() => {
       if (isQuorate()) done();
     });
@@ -57,15 +57,15 @@ export function devGreeting(
   const { handle } = agent;
   const { view } = handle;
   const quorum = view.quorum(handle.nowMs(), handle.bootMs());
-  const command = commandAsTyped();
+  const program = programToSuggest();
   // Add `--socket` if the commands wouldn't find this agent by default. A second dev agent needs it
   // even if the user chose no socket, because it picks its own.
-  const option = isFoundByDefault(agent.socketPath, io.env, io.uid)
+  const socketOption = isFoundByDefault(agent.socketPath, io.env, io.uid)
     ? ''
     : ` --socket ${shellWord(agent.socketPath)}`;
-  const suggest = (name: string): string => `${command} ${name}${option}`;
+  const suggest = (name: string): string => `${program} ${name}${socketOption}`;
   const isGossipOnly = view.state === 'gossip-only';
-  const votes =
+  const quorumText =
     quorum === null
       ? 'none yet'
       : `${quorum.acking} of ${quorum.voters} voters (${quorum.needed} needed)`;
@@ -74,13 +74,13 @@ export function devGreeting(
     `dev agent '${view.name}' is running on ${view.address}; Ctrl-C stops it`,
     `  socket    ${agent.socketPath}`,
     `  state     ${view.state}`,
-    ...(isGossipOnly ? [] : [`  quorum    ${votes}`]),
+    ...(isGossipOnly ? [] : [`  quorum    ${quorumText}`]),
     'try in another terminal:',
     `  ${suggest('status')}`,
     isGossipOnly
       ? `  ${suggest('members')}`
       : `  ${suggest('run')} --leader -- sh -c 'echo I lead with token $QUORATE_TOKEN; sleep 5'`,
-    `  ${command} agent --dev${isGossipOnly ? ' --role gossip' : ''} --name ${nextName(view.name)} --join ${view.address}`,
+    `  ${program} agent --dev${isGossipOnly ? ' --role gossip' : ''} --name ${nextName(view.name)} --join ${view.address}`,
   ];
   return `${lines.map(escapeText).join('\n')}\n`;
 }
@@ -95,11 +95,13 @@ function nextName(name: string): string {
  * Returns how to invoke quorate in suggested commands. In a clone of the repository, `quorate` is
  * not on the PATH, so we return the script's path.
  */
-function commandAsTyped(): string {
+function programToSuggest(): string {
   const script = process.argv[1] ?? '';
   if (!script.endsWith('/dist/quorate.cjs')) return 'quorate';
-  const here = `${workingDirectory()}/`;
-  return here !== '/' && script.startsWith(here) ? `./${script.slice(here.length)}` : script;
+  const cwdPrefix = `${workingDirectory()}/`;
+  return cwdPrefix !== '/' && script.startsWith(cwdPrefix)
+    ? `./${script.slice(cwdPrefix.length)}`
+    : script;
 }
 
 /** Returns the working directory, or an empty string if it has been deleted. */

@@ -13,7 +13,7 @@ import { escapeText, type Io } from '../../cli/output.ts';
  * the program can't be started.
  */
 export function startInForeground(
-  commandName: string,
+  subcommand: string,
   [program = '', ...args]: readonly string[],
   { env, err }: Pick<Io, 'env' | 'err'>,
 ): { readonly child: ChildProcess; readonly ended: Promise<number> } {
@@ -23,10 +23,10 @@ export function startInForeground(
       const lookup = findProgram(program, env.PATH);
       const { reason, hint } =
         lookup.kind === 'found'
-          ? { reason: message, hint: `check whether it starts without \`quorate ${commandName}\`` }
+          ? { reason: message, hint: `check whether it starts without \`quorate ${subcommand}\`` }
           : lookup;
       err.write(
-        `quorate: ${commandName}: cannot run '${escapeText(program)}': ${escapeText(reason)}\n  → ${escapeText(hint)}\n`,
+        `quorate: ${subcommand}: cannot run '${escapeText(program)}': ${escapeText(reason)}\n  → ${escapeText(hint)}\n`,
       );
       resolve(code === 'ENOENT' ? EXIT.notFound : EXIT.notExecutable);
     });

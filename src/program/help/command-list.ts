@@ -5,18 +5,18 @@ import { wrapText } from '../../cli/layout.ts';
 import { manualPages } from '../../cli/manual.ts';
 import { COMMAND_GROUPS, COMMANDS, loadCommands } from '../commands.ts';
 
-const COLUMNS = 80;
+const LINE_WIDTH = 80;
 const INTRODUCTION =
   'Keeps a list of the live hosts in a cluster, by gossip. On top of that, it provides locks, and services that run on one host at a time.';
 
 export async function commandList(): Promise<string> {
-  const width = Math.max(...COMMANDS.map(({ length }) => length));
-  const lines = ['quorate COMMAND', '', ...wrapText(INTRODUCTION, COLUMNS)];
+  const nameWidth = Math.max(...COMMANDS.map(({ length }) => length));
+  const lines = ['quorate COMMAND', '', ...wrapText(INTRODUCTION, LINE_WIDTH)];
   for (const [title, loaders] of Object.entries(COMMAND_GROUPS)) {
     const names = Object.keys(loaders);
     const commands = await loadCommands(names);
     if (names.length > 0) lines.push('', title);
-    lines.push(...names.map((name, i) => `  ${name.padEnd(width)}  ${commands[i]!.describe}`));
+    lines.push(...names.map((name, i) => `  ${name.padEnd(nameWidth)}  ${commands[i]!.describe}`));
   }
   lines.push(
     '',
@@ -25,7 +25,7 @@ export async function commandList(): Promise<string> {
     'The manual:           quorate help TOPIC',
     'What a word means:    quorate help WORD',
     '',
-    ...wrapText([...manualPages().keys()].join(', '), COLUMNS, 'Topics: '),
+    ...wrapText([...manualPages().keys()].join(', '), LINE_WIDTH, 'Topics: '),
   );
   return `${lines.join('\n')}\n`;
 }

@@ -56,9 +56,11 @@ function spellingsOf(word: string): string[] {
   const key = keyOf(word);
   if (key === '') return [];
   const singular = key.replace(/(?<=\w)s$/, '');
-  const histogram = key.replace(/(?<= seconds) (bucket|sum|count)$/, '');
-  const setting = key.replace(/^quorate /, '');
-  return [...new Set([key, keyOf(word.toLowerCase()), singular, `${key}s`, histogram, setting])];
+  const histogramName = key.replace(/(?<= seconds) (bucket|sum|count)$/, '');
+  const settingName = key.replace(/^quorate /, '');
+  return [
+    ...new Set([key, keyOf(word.toLowerCase()), singular, `${key}s`, histogramName, settingName]),
+  ];
 }
 
 /** Returns the rendered table entries that define `key`, each with its page and section. */

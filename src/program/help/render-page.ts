@@ -5,7 +5,7 @@
 import { wrapWords } from '../../cli/layout.ts';
 import { entriesOf, type ManualEntry } from './sections.ts';
 
-const COLUMNS = 80;
+const LINE_WIDTH = 80;
 export const INDENT = '    ';
 const LINK_TO_PAGE = /\[([^\]]+)\]\(([\w-]+)\.md(?:#[\w-]+)?\)/g;
 const LINK_WITHIN_PAGE = /\[([^\]]+)\]\(#[\w-]+\)/g;
@@ -32,8 +32,8 @@ export function renderPage(markdown: string): string {
 }
 
 /** Renders an entry as a heading with indented details. `location` is appended to the heading. */
-export function renderEntry({ title, details }: ManualEntry, origin = ''): string {
-  const heading = renderText(`${title} ${origin}`, '');
+export function renderEntry({ title, details }: ManualEntry, location = ''): string {
+  const heading = renderText(`${title} ${location}`, '');
   return [heading, ...details.map((detail) => renderText(detail, INDENT))].join('\n');
 }
 
@@ -41,8 +41,8 @@ export function renderEntry({ title, details }: ManualEntry, origin = ''): strin
  * Converts the links in `text`, and wraps it to 80 columns. The first line starts with `prefix`,
  * and the other lines are indented to match.
  */
-export function renderText(text: string, label: string): string {
-  return wrapWords(renderLinks(text).match(WORD) ?? [], COLUMNS, label).join('\n');
+export function renderText(text: string, prefix: string): string {
+  return wrapWords(renderLinks(text).match(WORD) ?? [], LINE_WIDTH, prefix).join('\n');
 }
 
 function renderLinks(text: string): string {

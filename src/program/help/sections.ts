@@ -47,8 +47,8 @@ export function sectionsOf(pages: ReadonlyMap<string, string>): Section[] {
 /** Returns the entries of a table of definitions, or an empty list for any other paragraph. */
 export function entriesOf(paragraph: string): ManualEntry[] {
   if (!paragraph.startsWith('|')) return [];
-  const [head = [], _rule, ...rows] = paragraph.split('\n').map(cellsOf);
-  const [kind = '', ...headers] = head;
+  const [headerRow = [], _separatorRow, ...rows] = paragraph.split('\n').map(cellsOf);
+  const [kind = '', ...headers] = headerRow;
   if (!headers.some((header) => DEFINING_HEADERS.includes(header))) return [];
   return rows.map(([title = '', ...cells]) => ({
     kind,

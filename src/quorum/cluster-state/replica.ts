@@ -126,7 +126,7 @@ export class Replica {
     return featureLevelOf(entries) <= this.#self.info.meta.featureLevel;
   }
 
-  decide(version: number, change: Change, step: Step): void {
+  applyOwnDecision(version: number, change: Change, step: Step): void {
     this.#applyDecided(version, change, true, step);
   }
 
@@ -207,9 +207,9 @@ export class Replica {
   /** Writes a cluster state to disk, and then uses it. */
   #persistThenAdopt(clusterState: ClusterState, isOwn: boolean, step: Step): void {
     this.#beingWritten = clusterState;
-    step.persist((later) => {
+    step.persist((laterStep) => {
       if (this.#beingWritten === clusterState) this.#beingWritten = null;
-      this.#adoptNow(clusterState, isOwn, later);
+      this.#adoptNow(clusterState, isOwn, laterStep);
     });
   }
 

@@ -22,19 +22,19 @@ import { VoterProgress } from './voter-progress.ts';
  * A change is pushed to the voters and up to this many random members. The others get it when their
  * next heartbeat shows that they are behind.
  */
-const PUSH_RECIPIENTS_MAX = 256;
+const RANDOM_RECIPIENTS_MAX = 256;
 /** The least time before we resend changes to a member, in base intervals (sixths of a lease). */
 const RESEND_AFTER_INTERVALS = 1 / 2;
 /** How long we must be behind before we fetch a snapshot, in base intervals. */
-const SYNC_AFTER_INTERVALS = 1 / 2;
+const SNAPSHOT_AFTER_INTERVALS = 1 / 2;
 /**
  * How many voters, on average, resend changes to a member without charging their traffic budget
  * (R14).
  */
-const RESENDERS = 2;
+const FREE_RESENDER_COUNT = 2;
 
 export class ClusterStateReplicator {
-  readonly progress: VoterProgress;
+  readonly voterProgress: VoterProgress;
   readonly #self: LocalNode;
   readonly #members: ClusterMembers;
   readonly #replica: Replica;
@@ -57,7 +57,7 @@ export class ClusterStateReplicator {
     timings: Timings,
     random: Random,
   ) {
-    this.progress = new VoterProgress(members, replica, timings);
+    this.voterProgress = new VoterProgress(members, replica, timings);
     this.#self = self;
     this.#members = members;
     this.#replica = replica;
@@ -82,7 +82,7 @@ export class ClusterStateReplicator {
       .map(({ id }) => this.#members.get(id))
       .filter((voter) => voter !== undefined);
     const recipients = new Set(
-      isOwn ? [...voters, ...this.#members.sample(PUSH_RECIPIENTS_MAX, this.#random)] : voters,
+      isOwn ? [...voters, ...this.#members.sample(RANDOM_RECIPIENTS_MAX, this.#random)] : voters,
     );
     if (this.#members.ownMember !== null) recipients.delete(this.#members.ownMember);
     for (const member of recipients) member.changesSentAt = step.now;
@@ -133,12 +133,14 @@ export class ClusterStateReplicator {
     }
     // Packets can overtake each other, but a process never goes back to an older version.
     member.stateVersion = Math.max(member.stateVersion, memberVersion);
-    this.progress.observe(member, now);
+    this.voterProgress.observe(member, now);
 
     if (this.#replica.isVoter && this.#needsChanges(member, memberVersion, now)) {
       // Every voter sees that this member is behind, and each resend may cost a TCP connection. So
       // only a few random voters resend for free, and the others need budget.
-      const isChosenResender = this.#random.chance(RESENDERS / this.#replica.voterIds.length);
+      const isChosenResender = this.#random.chance(
+        FREE_RESENDER_COUNT / this.#replica.voterIds.length,
+      );
       if (isChosenResender || this.#budget.trySpend(1, now)) {
         this.resendChanges(member, memberVersion, step);
       }
@@ -148,7 +150,7 @@ export class ClusterStateReplicator {
     // Usually the changes are already on their way, so wait a moment before requesting them.
     this.#behindSince ??= now;
     const waitMs = this.#retryTimeout.timeoutMs(
-      SYNC_AFTER_INTERVALS * this.#timings.baseIntervalMs,
+      SNAPSHOT_AFTER_INTERVALS * this.#timings.baseIntervalMs,
     );
     if (now - this.#behindSince < waitMs) return;
     // If we stay behind for another heartbeat interval, we ask even without budget (R14).

@@ -49,12 +49,14 @@ export class VoterProgress {
   observe(sender: ClusterMember, now: MonotonicMs): void {
     const { voterIds, version } = this.#replica;
     if (!voterIds.includes(sender.id)) return;
-    const newest = Math.max(version, ...voterIds.map((id) => this.versionOf(id)));
-    this.#updateStall(sender, newest, now);
-    if (this.#members.ownMember !== null) this.#updateStall(this.#members.ownMember, newest, now);
+    const newestVersion = Math.max(version, ...voterIds.map((id) => this.versionOf(id)));
+    this.#updateStall(sender, newestVersion, now);
+    if (this.#members.ownMember !== null) {
+      this.#updateStall(this.#members.ownMember, newestVersion, now);
+    }
   }
 
-  #updateStall(member: ClusterMember, newest: number, now: MonotonicMs): void {
+  #updateStall(member: ClusterMember, newestVersion: number, now: MonotonicMs): void {
     const { stall } = member;
     const version = this.versionOf(member.id);
     // A voter that was cut off had no chance to catch up, so a gap between its packets counts as
@@ -63,6 +65,6 @@ export class VoterProgress {
       stall?.version === version
         ? stall.forMs + Math.min(now - stall.seenAt, heartbeatMs(this.#timings))
         : 0;
-    member.stall = version < newest ? { version, forMs, seenAt: now } : null;
+    member.stall = version < newestVersion ? { version, forMs, seenAt: now } : null;
   }
 }

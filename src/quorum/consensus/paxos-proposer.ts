@@ -115,11 +115,11 @@ export class Attempt {
     this.#promises.set(from, promise);
     if (this.#promises.size < majorityOf(this.#voters.length)) return false;
 
-    const bound = this.#boundValue();
-    const change = bound ?? choose(this.#poll());
+    const inherited = this.#highestAcceptedValue();
+    const change = inherited ?? choose(this.#tallyPoll());
     // A removal that we chose also needs promises from a majority of the remaining voters. They
     // show that the cluster will still work afterward (R7).
-    const removal = bound === null && change?.voters?.kind === 'remove' ? change.voters : null;
+    const removal = inherited === null && change?.voters?.kind === 'remove' ? change.voters : null;
     if (removal !== null && !this.#hasMajorityWithout(removal.id)) return false;
 
     this.#change = change;
@@ -133,7 +133,8 @@ export class Attempt {
    */
   proceedWithoutRemoval(choose: (poll: Poll) => Change | null): void {
     if (!this.isAwaitingExtraPromises) return;
-    const change = this.#boundValue() ?? choose({ ...this.#poll(), isReconfigDelayOver: false });
+    const change =
+      this.#highestAcceptedValue() ?? choose({ ...this.#tallyPoll(), isReconfigDelayOver: false });
     if (change === null) return;
     this.#change = change;
     this.#phase = 'accepting';
@@ -160,17 +161,19 @@ export class Attempt {
    * Returns the accepted value with the highest ballot, or null if no promise reports one. That
    * value may have been decided, so we must propose it.
    */
-  #boundValue(): Change | null {
-    let bound: VoterPromise['accepted'] = null;
+  #highestAcceptedValue(): Change | null {
+    let highest: VoterPromise['accepted'] = null;
     for (const { accepted } of this.#promises.values()) {
       if (accepted === null) continue;
-      if (bound === null || compareBallots(accepted.ballot, bound.ballot) > 0) bound = accepted;
+      if (highest === null || compareBallots(accepted.ballot, highest.ballot) > 0) {
+        highest = accepted;
+      }
     }
-    return bound?.change ?? null;
+    return highest?.change ?? null;
   }
 
   /** Works out from the promises so far what a majority would accept, and when. */
-  #poll(): Poll {
+  #tallyPoll(): Poll {
     const promises = [...this.#promises.values()];
     const needed = majorityOf(this.#voters.length);
     const delayOverCount = promises.filter((promise) => promise.reconfigDelayLeftMs <= 0).length;

@@ -31,7 +31,7 @@ export class PollBackoff {
   }
 
   /** Records which sessions are silent now, and resets the backoff if that set has changed. */
-  track(silent: readonly Session[]): void {
+  trackSilentSessions(silent: readonly Session[]): void {
     const key = silent.map(({ id, number }) => `${id} ${number}`).join();
     if (key === this.#silentSessionsKey) return;
     this.#silentSessionsKey = key;

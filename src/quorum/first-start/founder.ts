@@ -19,7 +19,7 @@ import { type FounderFacts, type FounderVerdict, founderVerdict, mayDisown } fro
  * We report a cluster as stalled if it hasn't formed after this many failure timeouts (`failMs`).
  * Forming normally takes milliseconds.
  */
-const STALLED_FACTOR = 3;
+const STALLED_AFTER_TIMEOUTS = 3;
 
 export class Founder {
   readonly #self: LocalNode;
@@ -31,7 +31,7 @@ export class Founder {
   /** Since when this process has been in the cluster. */
   #enteredAt: MonotonicMs | null = null;
   /** Since when some founder has been missing. Null while all are present. */
-  #incompleteSince: MonotonicMs | null = null;
+  #founderMissingSince: MonotonicMs | null = null;
   #isDisowned = false;
 
   constructor(self: LocalNode, list: MemberList, acceptor: Acceptor, heartbeats: Heartbeats) {
@@ -43,8 +43,8 @@ export class Founder {
 
   tick(now: MonotonicMs): void {
     this.#enteredAt ??= now;
-    const isComplete = this.missingFounders(now).length === 0;
-    this.#incompleteSince = isComplete ? null : (this.#incompleteSince ?? now);
+    const areAllPresent = this.missingFounders(now).length === 0;
+    this.#founderMissingSince = areAllPresent ? null : (this.#founderMissingSince ?? now);
   }
 
   /**
@@ -95,7 +95,8 @@ export class Founder {
     }
     // Even with all founders present, the cluster can stall: a founder with a hung disk still
     // gossips, but never promises.
-    const isStalled = now - (this.#enteredAt ?? now) >= STALLED_FACTOR * this.#list.timings.failMs;
+    const isStalled =
+      now - (this.#enteredAt ?? now) >= STALLED_AFTER_TIMEOUTS * this.#list.timings.failMs;
     const founders = this.#founders.map(({ name }) => name).sort();
     return isStalled ? { kind: 'founders-stalled', founders } : null;
   }
@@ -111,13 +112,13 @@ export class Founder {
   }
 
   #facts({ now, bootMs }: Step): FounderFacts {
-    const incompleteMs = now - (this.#incompleteSince ?? now);
+    const missingMs = now - (this.#founderMissingSince ?? now);
     return {
       hasPromised: this.#acceptor.hasPromised,
       haveAllPromised: this.#founders.every(({ id }) => this.#promisedBy.has(id)),
       haveAllJoined:
         this.#heartbeats.countAcks(now, bootMs)?.acking.length === this.#founders.length,
-      isFounderOverdue: incompleteMs >= this.#list.timings.failMs,
+      isFounderOverdue: missingMs >= this.#list.timings.failMs,
       isDissolved: this.#self.isDissolved,
       isDisowned: this.#isDisowned,
     };

@@ -67,7 +67,7 @@ export class NewHost {
   }
 
   /** Updates `createAt`. If that time has come, returns the new cluster's first voters. */
-  poll(now: MonotonicMs): readonly Voter[] | null {
+  checkTurn(now: MonotonicMs): readonly Voter[] | null {
     const verdict = this.#verdict(now);
     if (verdict.kind !== 'create') {
       this.#allowedSince = null;

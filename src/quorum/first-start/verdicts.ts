@@ -79,7 +79,7 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
   // We need a majority of the seeds, or the missing ones may be running a cluster out of our reach.
   const candidates = [self, ...facts.newHosts].filter(({ info }) => info.meta.hasVoterRole);
   const anchors = anchorsOf(
-    hasSeveralEntries(resolvedSeeds) ? onePerEntry(seeds) : seeds,
+    hasSeveralEntries(resolvedSeeds) ? mergeSeedsByEntry(seeds) : seeds,
     maxVoters,
   );
   const shortfall = seedShortfall(seeds, candidates) ?? seedShortfall(anchors, candidates);
@@ -136,7 +136,7 @@ function hasSeveralEntries(seeds: readonly Seed[]): boolean {
  * Otherwise a name with three addresses would be three anchors, but only one on a host that can't
  * resolve it. That host would fill the other two places with other seeds.
  */
-function onePerEntry(seeds: readonly Seed[]): readonly Seed[] {
+function mergeSeedsByEntry(seeds: readonly Seed[]): readonly Seed[] {
   return [...new Set(seeds.map(({ name }) => name.entry))].map((entry) => {
     const parts = seeds.filter(({ name }) => name.entry === entry);
     return {

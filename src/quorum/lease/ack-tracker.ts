@@ -121,7 +121,7 @@ export class AckTracker {
   }
 
   /** Returns the voters that have acknowledged a heartbeat that we sent within T_lease. */
-  freshVoters(voters: readonly NodeId[], epoch: number, now: Instant): NodeId[] {
+  recentlyAckingVoters(voters: readonly NodeId[], epoch: number, now: Instant): NodeId[] {
     return voters.filter((voter) => {
       const ack = this.#ackOf(voter, epoch);
       return ack !== undefined && msBetween(ack.sent, now) <= this.#timings.leaseMs;

@@ -84,9 +84,10 @@ export class HeartbeatResponder {
     // hasn't learned of the session yet. A session's number is the version that opened it.
     const sessionNumber = member.session?.number ?? NO_SESSION;
     const hasSeenSession = stateVersion >= sessionNumber;
-    const isOver = hasSeenSession && session === NO_SESSION && sessionNumber > member.endedSession;
-    if (isOver) member.endedSession = sessionNumber;
-    const needsDecision = isOver || (wantsSession && !member.wantsSession);
+    const isNewlyEnded =
+      hasSeenSession && session === NO_SESSION && sessionNumber > member.endedSession;
+    if (isNewlyEnded) member.endedSession = sessionNumber;
+    const needsDecision = isNewlyEnded || (wantsSession && !member.wantsSession);
     member.candidacy = { isVoterCandidate, isStable };
     member.wantsSession = wantsSession;
     return needsDecision;
@@ -108,22 +109,22 @@ export class HeartbeatResponder {
     // Ignore a process whose id another process has taken over (R6). Without acks, it loses its
     // lease, and stops supporting the leases of others.
     if (member.hasSession && !members.holdsId(member)) return null;
-    const acknowledged = acceptor.acknowledge(
+    const leaseAck = acceptor.acknowledge(
       { id, incarnation, featureLevel: info.meta.featureLevel },
       session,
       counter,
       now,
     );
-    if (acknowledged === null) return null;
+    if (leaseAck === null) return null;
 
     // A restarted agent gets no session until its previous one has ended. Only the voters know how
     // long that will take, so we tell it (R13).
-    const predecessor = member.hasSession ? null : openSessionOf(replica.clusterState, id);
+    const previousSession = member.hasSession ? null : openSessionOf(replica.clusterState, id);
     const waitLeftMs =
-      predecessor === null
+      previousSession === null
         ? acceptor.blanketWaitLeftMs(now)
-        : acceptor.promiseLeftMs(predecessor, now);
-    return { kind: 'ack', ...acknowledged, ...details, waitLeftMs, stateHash: replica.hash };
+        : acceptor.promiseLeftMs(previousSession, now);
+    return { kind: 'ack', ...leaseAck, ...details, waitLeftMs, stateHash: replica.hash };
   }
 
   /** Acknowledges by way of other members, in case our direct packets don't get through. */

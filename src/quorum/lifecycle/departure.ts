@@ -136,17 +136,17 @@ export function prepareExit(
   // voter (consensus/voters.ts).
   const mustGiveUpVote =
     isVoter(clusterState, self.id) && (clusterState.voters.length > 1 || othersRemain(components));
-  if (mustGiveUpVote) departure.recordVote();
+  if (mustGiveUpVote) departure.markHadVote();
 
   // If the others need our vote, we wait even past the deadline, or they might never have a
   // majority again. That doesn't apply when we switch clusters, since they abandon this one too
   // (R11).
   const isBeforeDeadline = step.now < plan.deadline;
   const isVoteNeeded = plan.exit === 'left' && departure.hadVote && othersRemain(components);
-  const mayWait = isBeforeDeadline || isVoteNeeded;
+  const shouldWait = isBeforeDeadline || isVoteNeeded;
   if (mustGiveUpVote) {
-    if (mayWait) paxos.request({ kind: 'remove-voter', id: self.id }, step.now);
-    return !mayWait;
+    if (shouldWait) paxos.request({ kind: 'remove-voter', id: self.id }, step.now);
+    return !shouldWait;
   }
 
   // The only voter may be about to give us a vote, and would then have no majority without us. So
@@ -157,7 +157,7 @@ export function prepareExit(
     paxos.request({ kind: 'end', id: self.id, number: session.number, how: 'left' }, step.now);
     return false;
   }
-  return isAdoptedByMajority(self, components) || !mayWait;
+  return isAdoptedByMajority(self, components) || !shouldWait;
 }
 
 /** Whether other members are still here or expected back. */

@@ -37,7 +37,7 @@ export class Fence {
    * (departure.ts). Our work has already stopped then. We emit neither `fenced` nor `fence-done`,
    * which would page somebody for a planned change.
    */
-  #hasLeft = false;
+  #isPlannedLeave = false;
 
   constructor(self: LocalNode, cluster: Readonly<CurrentCluster>, lateness: Lateness) {
     this.#self = self;
@@ -80,8 +80,8 @@ export class Fence {
     members.restartSilenceTimers(step.now);
     this.stopWorkloads(timings, step);
 
-    this.#hasLeft = state.departure?.plan.kind === 'left' && this.#self.session === null;
-    if (this.#hasLeft) return members.emitOwnEnd('left', step);
+    this.#isPlannedLeave = state.departure?.plan.kind === 'left' && this.#self.session === null;
+    if (this.#isPlannedLeave) return members.emitOwnEnd('left', step);
     this.#pendingFencedReason = message;
     // If the disk has failed, we can't store the reason, so lifecycle.ts emits `fenced` at once.
     if (reason !== 'storage') step.persist((later) => this.emitFenced(later));
@@ -111,7 +111,7 @@ export class Fence {
    * Emits `fence-done`. If `fenced` is still waiting for the disk, this event waits to follow it.
    */
   emitFenceDone(step: Step): void {
-    if (this.#hasLeft) return;
+    if (this.#isPlannedLeave) return;
     if (this.#pendingFencedReason !== null) {
       this.#isDonePending = true;
       return;

@@ -34,7 +34,7 @@ const OVERDUE_FACTOR = 0.75;
 
 const HOUR_MS = 3_600_000;
 /** How long users still see a host after its session has ended, by the kind of end. */
-const LISTED_AFTER_END_MS: Readonly<Record<Exclude<End, 'fenced'>, number>> = {
+const SHOWN_AFTER_END_MS: Readonly<Record<Exclude<End, 'fenced'>, number>> = {
   silent: 24 * HOUR_MS,
   stopped: HOUR_MS,
   left: HOUR_MS,
@@ -204,7 +204,7 @@ export class ClusterMembers {
   }
 
   /** Adds ourselves, and every process that has an open session. */
-  begin(step: Step): void {
+  addInitialMembers(step: Step): void {
     const { id, incarnation, info, clusterState } = this.#self;
     this.#ownMember = new ClusterMember(id, incarnation, info, this.#list, step.now);
     this.#makeHolder(this.#ownMember);
@@ -237,7 +237,7 @@ export class ClusterMembers {
       for (const other of this.#duplicates) {
         if (other.id === id && !other.hasSession) this.#remove(other);
       }
-      this.#index(member);
+      this.#indexByIncarnation(member);
       this.#duplicates.add(member);
     }
     if (info.meta.version > member.info.meta.version) member.info = info;
@@ -310,11 +310,11 @@ export class ClusterMembers {
   }
 
   /** Whether users still see this session's host in `quorate members`. */
-  isListed({ id, end }: Session, now: MonotonicMs): boolean {
+  isShownToUsers({ id, end }: Session, now: MonotonicMs): boolean {
     return (
       end === null ||
       end === 'fenced' ||
-      now - (this.#endedAt.get(id) ?? this.#startedAt) < LISTED_AFTER_END_MS[end]
+      now - (this.#endedAt.get(id) ?? this.#startedAt) < SHOWN_AFTER_END_MS[end]
     );
   }
 
@@ -413,7 +413,7 @@ export class ClusterMembers {
     }
     member.session = session;
     member.info = session;
-    this.#index(member);
+    this.#indexByIncarnation(member);
     if (!this.holdsId(member)) this.#makeHolder(member);
   }
 
@@ -448,11 +448,11 @@ export class ClusterMembers {
     if (previousHolder?.hasSession) this.#duplicates.add(previousHolder);
     else if (previousHolder !== undefined) this.#remove(previousHolder);
     this.#byId.set(member.id, member);
-    this.#index(member);
+    this.#indexByIncarnation(member);
     this.#others = null;
   }
 
-  #index(member: ClusterMember): void {
+  #indexByIncarnation(member: ClusterMember): void {
     this.#byIncarnation.set(keyOf(member.incarnation), member);
   }
 

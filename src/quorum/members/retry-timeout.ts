@@ -48,14 +48,14 @@ export class RetryTimeout {
    * Updates the estimates after a voter has answered the heartbeat sent at `sentAt`. Voters that
    * have been silent for a whole lease don't count, however fast they once were.
    */
-  update(voters: readonly ClusterMember[], needed: number, sentAt: number): void {
-    const answering = voters.filter(
+  update(otherVoters: readonly ClusterMember[], answersNeeded: number, sentAt: number): void {
+    const answering = otherVoters.filter(
       ({ ackedHeartbeatSentAt }) => sentAt - ackedHeartbeatSentAt <= this.#timings.leaseMs,
     );
     const slowestOfFastestMajority = (timesMs: number[]): number =>
       timesMs
         .sort((a, b) => a - b)
-        .slice(0, needed)
+        .slice(0, answersNeeded)
         .at(-1) ?? 0;
     this.#majorityRoundTripMs = slowestOfFastestMajority(
       answering.map(({ roundTripMs }) => roundTripMs).filter((ms) => ms !== null),

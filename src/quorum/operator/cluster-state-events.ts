@@ -46,7 +46,7 @@ export function emitLockEvents(
   { self }: ClusterComponents,
   step: Step,
 ): void {
-  const describe = ({ id, lock, slot, token }: Assignment) => ({
+  const eventFieldsOf = ({ id, lock, slot, token }: Assignment) => ({
     lock,
     slot,
     token,
@@ -71,11 +71,11 @@ export function emitLockEvents(
   for (const assignment of assignmentsOnlyIn(before, clusterState)) {
     if (assignment.lock === LEADER_LOCK) continue;
     const isLost = hasLostSession(assignment.id, before, clusterState);
-    step.emit({ type: isLost ? 'lock-lost' : 'lock-released', ...describe(assignment) });
+    step.emit({ type: isLost ? 'lock-lost' : 'lock-released', ...eventFieldsOf(assignment) });
   }
   for (const assignment of assignmentsOnlyIn(clusterState, before)) {
     if (assignment.lock === LEADER_LOCK) continue;
-    step.emit({ type: 'lock-acquired', ...describe(assignment) });
+    step.emit({ type: 'lock-acquired', ...eventFieldsOf(assignment) });
   }
 }
 

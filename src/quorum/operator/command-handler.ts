@@ -103,11 +103,11 @@ export class CommandHandler {
 
   /** Returns whether this agent could leave now, given the voters and the failover delay. */
   mayLeave(time: StepTime): boolean {
-    return this.#delayedLeaveRefusal(time) === null && this.#lifecycle.mayLeave(time.now);
+    return this.#failoverDelayLeaveRefusal(time) === null && this.#lifecycle.mayLeave(time.now);
   }
 
   /** Returns a refusal if we are a voter, and the failover delay blocks a change of the voters. */
-  #delayedLeaveRefusal(time: StepTime): CommandResult | null {
+  #failoverDelayLeaveRefusal(time: StepTime): CommandResult | null {
     const components = this.#self.isMember ? this.#lifecycle.components : null;
     return components?.replica.isVoter ? failoverDelayRefusal(components, time) : null;
   }
@@ -183,7 +183,9 @@ export class CommandHandler {
     const mayChange = components !== null && canChangeClusterState;
     switch (command.kind) {
       case 'leave':
-        return this.#delayedLeaveRefusal(step) ?? this.#lifecycle.leave(ticket, timings, step);
+        return (
+          this.#failoverDelayLeaveRefusal(step) ?? this.#lifecycle.leave(ticket, timings, step)
+        );
       case 'stop':
         this.#lifecycle.stop(ticket, timings, step);
         return null;
@@ -355,7 +357,7 @@ export class CommandHandler {
     }
 
     // Repeating a stop or drain doesn't change who ordered it, or when.
-    const original = isOrder(entry) && current?.value === value ? current : entry;
+    const original = isStopOrDrain(entry) && current?.value === value ? current : entry;
     const { by, sinceS = this.#self.unixTimeS(step.now) } = original;
     const change = { token: 0, untilS: 0, ...entry, by, sinceS };
     if (withEntry(clusterState?.entries ?? [], change, version) === null) {
@@ -365,8 +367,8 @@ export class CommandHandler {
       );
     }
 
-    if (seenVersion === undefined && isOrder(entry)) {
-      return this.#writeOrder(ticket, change, components, step.now);
+    if (seenVersion === undefined && isStopOrDrain(entry)) {
+      return this.#writeStopOrDrain(ticket, change, components, step.now);
     }
     return this.#requestChange(
       ticket,
@@ -385,17 +387,17 @@ export class CommandHandler {
    * later version is recent enough to answer from: it was the newest at some time during this
    * command.
    */
-  #writeOrder(
+  #writeStopOrDrain(
     ticket: number,
     entry: EntryChange,
     { heartbeats, members, replica, paxos, timings }: ClusterComponents,
     now: MonotonicMs,
   ): null {
-    const isConfirmed = heartbeats.confirmLease(now);
+    const isLeaseConfirmed = heartbeats.requestLeaseConfirmation(now);
     let request: Extract<ChangeRequest, { readonly kind: 'entry' }> | null = null;
-    let versionOfVoters: number | null = null;
+    let newestVoterVersion: number | null = null;
 
-    const result = (later: MonotonicMs): CommandResult | null => {
+    const result = (checkedAt: MonotonicMs): CommandResult | null => {
       const { clusterState } = replica;
       if (clusterState === null) return UNCONFIRMED;
       if (request !== null && isSettled(request, clusterState)) {
@@ -405,13 +407,17 @@ export class CommandHandler {
         // request to create one (see `lastRemovalVersion`), so we retry.
         request = null;
       }
-      if (isConfirmed()) {
+      if (isLeaseConfirmed()) {
         const versions = replica.voterIds.map((id) => members.get(id)?.stateVersion ?? 0);
-        versionOfVoters ??= Math.max(0, ...versions);
+        newestVoterVersion ??= Math.max(0, ...versions);
       }
-      if (request === null && versionOfVoters !== null && clusterState.version >= versionOfVoters) {
+      if (
+        request === null &&
+        newestVoterVersion !== null &&
+        clusterState.version >= newestVoterVersion
+      ) {
         request = { kind: 'entry', entry, seenVersion: clusterState.version };
-        paxos.request(request, later);
+        paxos.request(request, checkedAt);
       }
       return this.#self.state.isQuorate ? null : UNCONFIRMED;
     };
@@ -607,7 +613,7 @@ function isOverruled(request: ChangeRequest, clusterState: ClusterState): boolea
   return (entryOf(clusterState, namespace, name)?.value ?? null) !== value;
 }
 
-function isOrder({ namespace }: Pick<EntryChange, 'namespace'>): boolean {
+function isStopOrDrain({ namespace }: Pick<EntryChange, 'namespace'>): boolean {
   return namespace === 'stopped' || namespace === 'drained';
 }
 
@@ -618,18 +624,20 @@ function isOrder({ namespace }: Pick<EntryChange, 'namespace'>): boolean {
 function failoverDelayRefusal(
   components: ClusterComponents,
   { now, bootMs }: StepTime,
-  removed?: Voter,
+  hostToForget?: Voter,
 ): CommandResult | null {
   const { reconfigDelayLeftMs = 0, silent = [] } = failoverDelayOf(components, now, bootMs) ?? {};
   const changesVoters =
-    removed === undefined || isVoter(components.replica.clusterState, removed.id);
+    hostToForget === undefined || isVoter(components.replica.clusterState, hostToForget.id);
   const leftMs = Math.max(
     changesVoters ? reconfigDelayLeftMs : 0,
-    silent.find(({ name }) => name === removed?.name)?.endsInMs ?? 0,
+    silent.find(({ name }) => name === hostToForget?.name)?.endsInMs ?? 0,
   );
   if (leftMs < CHANGE_TIMEOUT_INTERVALS * components.timings.baseIntervalMs) return null;
   const what =
-    removed === undefined ? 'its voters can only change' : `${removed.name} can only be removed`;
+    hostToForget === undefined
+      ? 'its voters can only change'
+      : `${hostToForget.name} can only be removed`;
   return refused(
     'failover-delay',
     `because of the failover delay of this cluster, ${what} in ${Math.ceil(leftMs / 1000)} s`,

@@ -22,17 +22,19 @@ export function failoverDelayOf(
       ? Math.max(0, baseLeaseLeftMs + clusterState.failoverDelay.ms)
       : 0;
   const isHeardByMajority = heartbeats.isHeardByMajority({ now, bootMs });
-  const waitMs = majorityWaitMs(clusterState, components, now);
-  const showsSilent = clusterState.failoverDelay.longestMs > 0 && isHeardByMajority;
+  const blanketWaitMs = majorityWaitMs(clusterState, components, now);
+  const listsSilentHosts = clusterState.failoverDelay.longestMs > 0 && isHeardByMajority;
   return {
     ...clusterState.failoverDelay,
     isHeardByMajority,
     failoverMs: timings.failMs + extraWaitOf(clusterState),
     leaseLeftMs,
     isLivingOffDelay: leaseLeftMs > 0 && baseLeaseLeftMs <= 0,
-    silent: showsSilent ? silentHosts(clusterState, components, waitMs, now) : [],
+    silent: listsSilentHosts ? silentHosts(clusterState, components, blanketWaitMs, now) : [],
     reconfigDelayLeftMs:
-      clusterState.voters.length === 1 ? 0 : Math.max(waitMs, acceptor.reconfigDelayLeftMs(now)),
+      clusterState.voters.length === 1
+        ? 0
+        : Math.max(blanketWaitMs, acceptor.reconfigDelayLeftMs(now)),
     recoversInMs: nextChange.recoveryWaitLeftMs(now),
   };
 }
@@ -65,7 +67,7 @@ function majorityWaitMs(
 function silentHosts(
   clusterState: ClusterState,
   { self, members, timings }: ClusterComponents,
-  waitMs: number,
+  blanketWaitMs: number,
   now: MonotonicMs,
 ): FailoverDelayView['silent'] {
   return clusterState.sessions
@@ -74,7 +76,10 @@ function silentHosts(
       if (end !== null || (member !== undefined && !members.isOverdue(member, now))) return null;
       const silentSince = Math.max(member?.knownAliveAt ?? LONG_AGO, self.beganAt);
       const endsAt = silentSince + timings.failMs + extraWaitOf(clusterState);
-      return { name, endsInMs: id === self.id ? waitMs : Math.max(waitMs, endsAt - now) };
+      return {
+        name,
+        endsInMs: id === self.id ? blanketWaitMs : Math.max(blanketWaitMs, endsAt - now),
+      };
     })
     .filter((wait) => wait !== null);
 }

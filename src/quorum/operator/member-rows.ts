@@ -51,9 +51,9 @@ export function updateSelection(
   row: MemberRow | null,
 ): void {
   const index = positionOf(sorted, name);
-  const oldCount = sorted[index]?.name === name ? 1 : 0;
-  if (row !== null && matches(row)) sorted.splice(index, oldCount, row);
-  else if (oldCount > 0) sorted.splice(index, oldCount);
+  const deleteCount = sorted[index]?.name === name ? 1 : 0;
+  if (row !== null && matches(row)) sorted.splice(index, deleteCount, row);
+  else if (deleteCount > 0) sorted.splice(index, deleteCount);
 }
 
 /** Returns the index of the row with this name, or the index at which to insert it. */

@@ -125,7 +125,7 @@ export class VoteChecker {
     // If a new session has our id, only that session's process may vote.
     if (session === undefined || session.number <= (before?.version ?? 0)) return;
     if (sameIncarnation(session.incarnation, incarnation)) this.#startVoting(now);
-    else this.#startOver();
+    else this.#stopVotingAndClearAnswers();
   }
 
   /**
@@ -141,13 +141,13 @@ export class VoteChecker {
       (isWaitingToVote || step.now - this.#lastAskedAt >= this.#timings.failMs / 3);
     if (!isDueWithHeartbeat && step.now < this.nextAt) return;
     this.#applyVerdict(step.now);
-    const pauseMs = this.#timings.baseIntervalMs / (this.#acceptor.ownsIdentity ? 1 : 4);
-    this.#nextAskAt = asMonotonic(step.now + this.#retryTimeout.timeoutMs(pauseMs));
+    const intervalMs = this.#timings.baseIntervalMs / (this.#acceptor.ownsIdentity ? 1 : 4);
+    this.#nextAskAt = asMonotonic(step.now + this.#retryTimeout.timeoutMs(intervalMs));
 
-    const voters = this.#otherVoters;
+    const otherVoters = this.#otherVoters;
     const recipients =
-      voters.length > 0
-        ? voters
+      otherVoters.length > 0
+        ? otherVoters
         : this.#members.others.slice(0, ASKED_MEMBERS_MAX).map(({ id }) => id);
     if (!isDueWithHeartbeat && !this.#budget.trySpend(recipients.length, step.now)) return;
     this.#lastAskedAt = step.now;
@@ -187,7 +187,7 @@ export class VoteChecker {
    * Stops voting after a long pause, because the others may have given our vote to another process.
    */
   onPause(pausedMs: number): void {
-    if (pausedMs >= this.#timings.failMs) this.#startOver();
+    if (pausedMs >= this.#timings.failMs) this.#stopVotingAndClearAnswers();
   }
 
   /** Records the write count from a voter's heartbeat. */
@@ -223,13 +223,13 @@ export class VoteChecker {
 
   /** Starts or stops voting if the answers that are still fresh call for it. */
   #applyVerdict(now: MonotonicMs): void {
-    const voters = this.#otherVoters;
-    const freshAnswers = voters
+    const otherVoters = this.#otherVoters;
+    const freshAnswers = otherVoters
       .map((id) => this.#answers.get(id))
       .filter((answer) => answer !== undefined)
       .filter(({ askedAt }) => now - askedAt < this.#timings.failMs);
     const verdict = voteVerdict({
-      otherVoterCount: voters.length,
+      otherVoterCount: otherVoters.length,
       answers: freshAnswers.map(({ use }) => use),
       isIdInUse: this.isIdInUse(now),
       writesOnDisk: this.#diskWrites.writeCount,
@@ -270,7 +270,7 @@ export class VoteChecker {
     this.#mayHaveLostVote = true;
   }
 
-  #startOver(): void {
+  #stopVotingAndClearAnswers(): void {
     this.#stopVoting();
     this.#answers.clear();
   }

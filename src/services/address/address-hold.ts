@@ -157,7 +157,7 @@ export class AddressHold implements HeldAddress {
   }
 
   /** How soon this address needs the next batch. */
-  get waitMs(): number {
+  get nextBatchInMs(): number {
     if (this.#phase === 'checking' || this.#phase === 'dropped') return RENEW_EVERY_MS;
     if (this.#phase === 'adding' || this.#phase === 'dropping') return RETRY_DELAY_MS;
     if (this.#leaseExtension.isNew) return 0;
@@ -225,7 +225,7 @@ export class AddressHold implements HeldAddress {
   }
 
   /** Records that the plan is being carried out. For `keep`, it may announce the address. */
-  begin(change: IpChange | NoChange): void {
+  recordPlan(change: IpChange | NoChange): void {
     this.#leaseExtension.isNew = false;
     if (change.kind === 'keep') this.#announceIfDue();
     if (change.kind !== 'renew') return;
@@ -235,7 +235,7 @@ export class AddressHold implements HeldAddress {
   }
 
   /** Records the result of a run of `ip`. `failure` is the batch's error, or null on success. */
-  finish(change: IpChange, failure: string | null): void {
+  recordResult(change: IpChange, failure: string | null): void {
     const didSucceed = failure === null;
     // Even a brief pause of the host can make `ip` time out, so we tolerate one failure that
     // follows a success.
@@ -304,20 +304,20 @@ function planRenewal(
   facts: RenewalFacts,
 ): { readonly kind: 'renew'; readonly lifetimeS: number; readonly timeoutMs: number } | NoChange {
   const { lastRun, isOnInterface } = facts;
-  const mustEndInMs = facts.leaseLeftMs + SLACK_MS;
+  const mustExpireInMs = facts.leaseLeftMs + SLACK_MS;
   const quickMs = facts.canAllRetry && isOnInterface ? RETRYABLE_TIMEOUT_MS : QUICK_TIMEOUT_MS;
   const timeoutMsMin = lastRun.didSucceed ? quickMs : IP_TIMEOUT_MS;
-  const lifetimeS = Math.floor((mustEndInMs - timeoutMsMin) / 1000);
+  const lifetimeS = Math.floor((mustExpireInMs - timeoutMsMin) / 1000);
   if (lifetimeS < 1) return { kind: 'wait' };
 
   // Keep the current lifetime if it ends later than the new one would. But replace it if it may end
   // more than `SLACK_MS` after the lease, as can happen after a suspend.
   const leftMs = lifetimeLeftMs(lastRun, facts.nowMs);
   const isIntact = isOnInterface && facts.isInUse && lastRun.didSucceed;
-  if (isIntact && leftMs.min > lifetimeS * 1000 && leftMs.max <= mustEndInMs) {
+  if (isIntact && leftMs.min > lifetimeS * 1000 && leftMs.max <= mustExpireInMs) {
     return { kind: 'keep' };
   }
-  return { kind: 'renew', lifetimeS, timeoutMs: mustEndInMs - lifetimeS * 1000 };
+  return { kind: 'renew', lifetimeS, timeoutMs: mustExpireInMs - lifetimeS * 1000 };
 }
 
 /**

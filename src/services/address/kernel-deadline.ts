@@ -44,7 +44,7 @@ const SCRIPT = `
  * Returns the arguments and environment for a `perl` that runs `command` and ends it by
  * `deadlineS`. The deadline is in seconds, on the clock of `sharedClockMs`.
  */
-export function untilDeadline(deadlineS: number, command: readonly string[]): PerlInvocation {
+export function perlWithDeadline(deadlineS: number, command: readonly string[]): PerlInvocation {
   const args = [...SYSCALLS[process.arch]!, String(deadlineS), ...command];
   return perlInvocation('quorate-timer', SCRIPT, args);
 }

@@ -64,23 +64,23 @@ export class KnownServices {
     const { clock, services } = this.#deps;
     const view = this.#deps.view();
     const knownNames = new Set(view.entries('service').map(({ name }) => name));
-    const removed = view
+    const removedByOperator = view
       .entries('stopped')
       .filter((stop) => stoppedJson(stop).isRemoved)
       .map((stop) => stop.name);
 
-    const deleted = [...this.#reportedNames].filter((name) => !services.files.includes(name));
+    const withoutFile = [...this.#reportedNames].filter((name) => !services.files.includes(name));
     // After `quorate services remove`, the hosts that had the file may be gone for good, so the
     // leader removes the entry for them.
     const isLeader = view.leader(clock.nowMs(), clock.bootMs())?.isSelf === true;
     const [obsolete] = [
-      ...deleted,
-      ...(isLeader ? removed.filter((name) => knownNames.has(name)) : []),
+      ...withoutFile,
+      ...(isLeader ? removedByOperator.filter((name) => knownNames.has(name)) : []),
     ];
     if (obsolete !== undefined) return { name: obsolete, value: null };
 
     const missing = [...this.#reportedNames].find(
-      (name) => !knownNames.has(name) && !removed.includes(name),
+      (name) => !knownNames.has(name) && !removedByOperator.includes(name),
     );
     return missing === undefined ? null : { name: missing, value: '' };
   }

@@ -19,13 +19,13 @@ export class Outages {
 
   /** Records the current states, and returns the names of the services that are down. */
   observe(services: readonly ClusterServiceJson[], nowMs: number): readonly string[] {
-    const earlier = this.#downAtMs;
+    const previousDownAtMs = this.#downAtMs;
     this.#downAtMs = new Map();
     for (const { name, state, forMs } of services) {
       if (state === 'running' || state === 'stopped') continue;
       const leftMs =
         state === 'failing' || state === 'unknown' ? 0 : SLOW_TRANSITION_MS - (forMs ?? 0);
-      this.#downAtMs.set(name, Math.min(nowMs + leftMs, earlier.get(name) ?? Infinity));
+      this.#downAtMs.set(name, Math.min(nowMs + leftMs, previousDownAtMs.get(name) ?? Infinity));
     }
     return [...this.#downAtMs].filter(([, atMs]) => atMs <= nowMs).map(([name]) => name);
   }

@@ -48,11 +48,11 @@ export function createServicesLayer(context: HostContext, started: Notifier): Se
       .view()
       .entries('service')
       .some(({ name }) => name === lock);
-  const poll = (): void => {
+  const sharePeriodically = (): void => {
     share();
-    context.after(SHARE_EVERY_MS, poll);
+    context.after(SHARE_EVERY_MS, sharePeriodically);
   };
-  started.subscribe(() => context.after(SHARE_EVERY_MS, poll));
+  started.subscribe(() => context.after(SHARE_EVERY_MS, sharePeriodically));
   return { services, reports, isService, ...createApiCallbacks({ services, reports }) };
 }
 

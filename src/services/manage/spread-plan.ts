@@ -1,6 +1,6 @@
 // Chooses a host for each service, for `quorate services spread`.
 
-export interface PlannedService {
+export interface ServiceToPlace {
   readonly name: string;
   /** The names of the hosts that can run it. */
   readonly hosts: readonly string[];
@@ -15,7 +15,7 @@ export interface PlannedService {
  * that can run it. The rest are spread evenly, with few moves. Services that no host can run are
  * left out.
  */
-export function planServices(services: readonly PlannedService[]): ReadonlyMap<string, string> {
+export function planServices(services: readonly ServiceToPlace[]): ReadonlyMap<string, string> {
   const plan = new Map<string, string>();
   const loadOf = (host: string): number =>
     [...plan.values()].filter((planned) => planned === host).length;
@@ -25,7 +25,7 @@ export function planServices(services: readonly PlannedService[]): ReadonlyMap<s
   // Step 1: give each service its preferred host, or else its current one, or else the least loaded
   // one. Services with a preferred host go first, so that their load counts when we choose hosts
   // for the others.
-  const rankOf = (service: PlannedService): number =>
+  const rankOf = (service: ServiceToPlace): number =>
     preferredHostOf(service) === undefined ? 1 : 0;
   const sorted = services.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.name < b.name ? -1 : 1));
   for (const { name, hosts, prefer, runsOn } of sorted) {
@@ -55,6 +55,6 @@ export function planServices(services: readonly PlannedService[]): ReadonlyMap<s
 function preferredHostOf({
   hosts,
   prefer,
-}: Pick<PlannedService, 'hosts' | 'prefer'>): string | undefined {
+}: Pick<ServiceToPlace, 'hosts' | 'prefer'>): string | undefined {
   return prefer.find((host) => hosts.includes(host));
 }

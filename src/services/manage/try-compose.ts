@@ -31,19 +31,19 @@ export function tryCompose(
   unit: string,
   env: Readonly<Record<string, string>>,
 ): Refusal {
-  const check = composeCheckOf(command);
-  if (check === null) return null;
+  const checkCommand = composeCheckOf(command);
+  if (checkCommand === null) return null;
   const showResult = run('systemctl', ['show', unit, `--property=${COPIED_PROPERTIES.join(',')}`]);
   if (showResult.status !== 0) return reasonOf(showResult);
-  const settings = showResult.stdout.split('\n').filter((line) => /=./.test(line));
+  const propertyLines = showResult.stdout.split('\n').filter((line) => /=./.test(line));
   const options = [
-    ...settings.map((line) => `--property=${toUnitFileSyntax(line)}`),
+    ...propertyLines.map((line) => `--property=${toUnitFileSyntax(line)}`),
     ...Object.entries(env).map(([name, value]) => `--setenv=${name}=${value}`),
   ];
   const checkResult = run(
     'systemd-run',
     ['--quiet', '--pipe', '--wait', '--collect', ...options, '/bin/sh'],
-    check,
+    checkCommand,
   );
   return checkResult.status === 0 ? null : reasonOf(checkResult);
 }

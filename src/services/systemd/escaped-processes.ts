@@ -34,11 +34,11 @@ export function markOf(service: string): number {
  * Without a limit, any user could keep us waiting: by marking ever new processes, or one that is
  * blocked on FUSE and survives SIGKILL.
  */
-const SCANS_MAX = 5;
+const RESCANS_MAX = 5;
 
 export class EscapedProcesses {
   readonly #service: string;
-  #scanCount = 0;
+  #rescanCount = 0;
 
   constructor(service: string) {
     this.#service = service;
@@ -57,8 +57,9 @@ export class EscapedProcesses {
         // It has just exited.
       }
     }
-    this.#scanCount = pids.length > 0 && this.#scanCount < SCANS_MAX ? this.#scanCount + 1 : 0;
-    return this.#scanCount > 0;
+    this.#rescanCount =
+      pids.length > 0 && this.#rescanCount < RESCANS_MAX ? this.#rescanCount + 1 : 0;
+    return this.#rescanCount > 0;
   }
 }
 

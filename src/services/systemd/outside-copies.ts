@@ -12,7 +12,7 @@ import { outputOf, propertiesOf } from './systemctl.ts';
 
 const POLL_INTERVAL_MS = 10_000;
 /** The kernel truncates the name of a process to this length. */
-const NAME_LENGTH_MAX = 15;
+const PROCESS_NAME_LENGTH_MAX = 15;
 
 interface Copy {
   readonly program: string;
@@ -21,7 +21,7 @@ interface Copy {
 
 export class OutsideCopies {
   readonly #onFound: (warning: string) => void;
-  readonly #byUnit = new Map<string, Copy>();
+  readonly #copiesByUnit = new Map<string, Copy>();
   /** When the next poll is due. It is infinite while a poll is running, so that none overlap. */
   #nextPollAtMs = 0;
 
@@ -31,7 +31,7 @@ export class OutsideCopies {
 
   /** Describes the copy that runs outside this unit, or returns null if we know of none. */
   warningAbout(unit: string): Refusal {
-    const copy = this.#byUnit.get(unit);
+    const copy = this.#copiesByUnit.get(unit);
     return copy === undefined ? null : warningText(unit, copy);
   }
 
@@ -48,13 +48,13 @@ export class OutsideCopies {
 
   async #check(unit: string, program: string, pidFile: string): Promise<void> {
     // systemd deletes the PID file after a failed start, so we track a known copy by its PID.
-    const known = this.#byUnit.get(unit);
+    const known = this.#copiesByUnit.get(unit);
     if (known !== undefined && (await isRunningOutside(unit, program, known.pid))) return;
-    this.#byUnit.delete(unit);
+    this.#copiesByUnit.delete(unit);
 
     const pid = pidFile === '' ? null : await readPid(pidFile);
     if (pid === null || !(await isRunningOutside(unit, program, pid))) return;
-    this.#byUnit.set(unit, { program, pid });
+    this.#copiesByUnit.set(unit, { program, pid });
     this.#onFound(warningText(unit, { program, pid }));
   }
 }
@@ -76,7 +76,9 @@ async function isRunningOutside(unit: string, program: string, pid: number): Pro
   try {
     const name = await readFile(`/proc/${pid}/comm`, 'utf8');
     const cgroups = await readFile(`/proc/${pid}/cgroup`, 'utf8');
-    return name.trimEnd() === program.slice(0, NAME_LENGTH_MAX) && !cgroups.includes(`/${unit}`);
+    return (
+      name.trimEnd() === program.slice(0, PROCESS_NAME_LENGTH_MAX) && !cgroups.includes(`/${unit}`)
+    );
   } catch {
     return false;
   }

@@ -23,7 +23,7 @@ export interface UnitState {
   /** Why the unit ended, such as `exit code 1`. */
   readonly reason: string;
   /** Identifies this run in the journal. */
-  readonly invocation: string;
+  readonly invocationId: string;
 }
 
 /**
@@ -98,17 +98,17 @@ export async function stateOf(unit: string): Promise<UnitState | null> {
   if (properties === undefined) return null;
 
   const { ActiveState, MainPID, Result, ExecMainCode, ExecMainStatus, InvocationID } = properties;
-  const exit =
+  const exitText =
     ExecMainCode === CLD_EXITED ? `exit code ${ExecMainStatus}` : `signal ${ExecMainStatus}`;
-  const isPlainExit = ['success', 'exit-code', 'signal', 'core-dump'].includes(Result);
+  const isResultRedundant = ['success', 'exit-code', 'signal', 'core-dump'].includes(Result);
   return {
     hasEnded: ActiveState === 'inactive' || ActiveState === 'failed',
     hasFailed: ActiveState === 'failed',
     isActive: ActiveState === 'active',
     mainPid: Number(MainPID),
     hasNoExitStatus: ExecMainCode === '0',
-    reason: isPlainExit ? exit : `${Result}, ${exit}`,
-    invocation: InvocationID,
+    reason: isResultRedundant ? exitText : `${Result}, ${exitText}`,
+    invocationId: InvocationID,
   };
 }
 
@@ -118,10 +118,10 @@ export async function stateOf(unit: string): Promise<UnitState | null> {
  * The output goes into our report to the agent, and one journal entry can be of any size. If the
  * report got too large, the cluster would no longer learn this host's services and addresses.
  */
-export async function outputOfRun(invocation: string, count: number): Promise<readonly string[]> {
-  if (invocation === '') return [];
+export async function outputOfRun(invocationId: string, count: number): Promise<readonly string[]> {
+  if (invocationId === '') return [];
   const text = await outputOf('journalctl', [
-    `_SYSTEMD_INVOCATION_ID=${invocation}`,
+    `_SYSTEMD_INVOCATION_ID=${invocationId}`,
     `--lines=${count}`,
     '--output=cat',
     '--quiet',

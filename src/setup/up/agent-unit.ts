@@ -12,7 +12,7 @@ export async function controlUnit(
   try {
     await promisify(execFile)('systemctl', ['--quiet', verb, unit]);
   } catch (error) {
-    const { reason, hint } = await whyNotRunning();
+    const { reason, hint } = await lastAgentError();
     throw new Failure(
       EXIT.failure,
       `up: the agent failed to ${verb}: ${reason || String(error)}`,
@@ -25,7 +25,10 @@ export async function controlUnit(
  * Returns the last error in the agent's log, with its hint. `reason` is empty if there is no error.
  * We only look back a minute, because an older error may have had a different cause.
  */
-export async function whyNotRunning(): Promise<{ readonly reason: string; readonly hint: string }> {
+export async function lastAgentError(): Promise<{
+  readonly reason: string;
+  readonly hint: string;
+}> {
   const args = ['--unit=quorate', '--since=-1min', '--output=cat', '--no-pager'];
   const { stdout } = await promisify(execFile)('journalctl', args).catch(() => ({ stdout: '' }));
   const lines = stdout.split('\n');

@@ -50,8 +50,8 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
   let settings = role === null ? oldSettings : withSetting(oldSettings, 'role', role);
   // The settings need no seeds from us if they already list some. The same goes if they set
   // `max-voters`, which we take as the sign of a single-host cluster.
-  const isConfigured = entries.has('join') || entries.has('max-voters');
-  if (existing.clusterId === null && (seed !== null || !isConfigured)) {
+  const hasJoinOrMaxVoters = entries.has('join') || entries.has('max-voters');
+  if (existing.clusterId === null && (seed !== null || !hasJoinOrMaxVoters)) {
     settings = withSetting(settings, 'join', [seed ?? (await defaultAdvertisedAddress())]);
   }
   // The seeds that we add below don't call for a restart. The member works without them for now,
@@ -61,7 +61,7 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
   // This member has no seeds in its settings, so it was started by hand. Use the known members as
   // seeds. Without any, the agent would advertise the address of its default route, which the
   // others may not be able to reach.
-  if (existing.clusterId !== null && !isConfigured) {
+  if (existing.clusterId !== null && !hasJoinOrMaxVoters) {
     settings = withSetting(settings, 'join', seedsOf(existing.members));
   }
 
@@ -73,8 +73,8 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
     // The key is only in the state directory. Copy it to /etc/quorate, so that a backup of the
     // settings includes it. Never copy the built-in loopback key: it is public, and the agent would
     // trust it if it came from the key file.
-    const secret = existing.keyring.all.find(({ id }) => id !== Key.LOOPBACK.id);
-    if (secret !== undefined) makeKeyFile(DEFAULT_KEY_FILE, secret.key);
+    const secretKey = existing.keyring.all.find(({ id }) => id !== Key.LOOPBACK.id);
+    if (secretKey !== undefined) makeKeyFile(DEFAULT_KEY_FILE, secretKey.key);
   }
   if (settings !== oldSettings) writeSettings(settings);
 

@@ -47,7 +47,7 @@ class Cluster {
     this.agents = HOSTS.map((name) => this.#agent(name));
     for (const agent of this.agents) {
       agent.transport.listen(IDLE_RECEIVER);
-      agent.begin();
+      agent.start();
     }
   }
 

@@ -119,7 +119,7 @@ test("a resume that is refused still ends the client's earlier stream", () => {
   mayHold = true;
   core.refusal = { kind: 'refused', code: 'lock-slots-differ', message: 'it has 2 slots' };
   expect(() => open({ ...request, resume: client })).toThrow('it has 2 slots');
-  expect(leases.count).toBe(0);
+  expect(leases.clientCount).toBe(0);
   expect(isEnded).toBe(true);
 });
 
@@ -549,7 +549,7 @@ describe('a lease', () => {
     for (let i = 0; i < 512; i++) open();
     expect(() => open({ scope: 'leader', resume: 'c1' })).toThrow('there was no room');
     expect(open({ resume: 'c1' }).client).toBe('c1');
-    expect(leases.count).toBe(512);
+    expect(leases.clientCount).toBe(512);
   });
 
   // Releasing the first lock made the core call back. The second client was waiting again by then,
@@ -699,9 +699,9 @@ describe('a stop', () => {
     open({ scope: 'leader' }).onDisconnected();
     const waiting = setup({ remainingMs: 0 });
     waiting.open().onDisconnected();
-    expect(waiting.leases.count).toBe(0);
+    expect(waiting.leases.clientCount).toBe(0);
     time.pass(10_000);
-    expect(leases.count).toBe(0);
+    expect(leases.clientCount).toBe(0);
     expect(time.timerCount).toBe(0);
   });
 });

@@ -43,20 +43,20 @@ async function watchIn(situation: Partial<Situation>) {
     interfaceOf: (address) => (/^192|fd00/.test(address) ? 'eth0' : 'another'),
     hasAddress: async (address) => hosts.map(at).includes(address),
     isSourceToSeeds: async (address) => towardSeeds !== null && address === at(towardSeeds),
-    choose: async ([seed]): Promise<Advertised> => {
+    chooseAddress: async ([seed]): Promise<Advertised> => {
       const source = seed === PEER ? VPN : towardSeeds;
       if (source === null) throw new OperationalError('address-unavailable', 'there is none', '');
       const isGuess = situation.isDnsDown === true && seed !== PEER;
       return { address: at(source), reason: '', ...(isGuess && { isGuess }) };
     },
-    moved: ({ address }) => {
+    moveTo: ({ address }) => {
       advertised = address;
       reported.push(address);
     },
-    lost: () => reported.push('lost'),
+    onLost: () => reported.push('lost'),
     after: startTimer,
   });
-  watch.begin();
+  watch.start();
   await vi.advanceTimersByTimeAsync(30_000);
   return { reported, alternative: watch.alternative };
 }

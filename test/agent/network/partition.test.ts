@@ -56,15 +56,15 @@ const withFar = [`self > ${FAR}`, `self asks ${FAR}`, `${FAR} > self`, `${FAR} a
 
 test('a partition drops all packets of these members, and an empty one heals it', () => {
   expect(exchanged()).toEqual([...withNear, ...withFar]);
-  partition.cut({ dropIn: new Set([FAR]), dropOut: new Set([FAR]) });
+  partition.setBlocked({ dropIn: new Set([FAR]), dropOut: new Set([FAR]) });
   expect(exchanged()).toEqual(withNear);
-  partition.cut({ dropIn: new Set(), dropOut: new Set() });
+  partition.setBlocked({ dropIn: new Set(), dropOut: new Set() });
   expect(exchanged()).toEqual([...withNear, ...withFar]);
 });
 
 test('datagrams can be dropped in one direction, while TCP needs both', () => {
-  partition.cut({ dropIn: new Set([FAR]), dropOut: new Set() });
+  partition.setBlocked({ dropIn: new Set([FAR]), dropOut: new Set() });
   expect(exchanged()).toEqual([...withNear, `self > ${FAR}`]);
-  partition.cut({ dropIn: new Set(), dropOut: new Set([FAR]) });
+  partition.setBlocked({ dropIn: new Set(), dropOut: new Set([FAR]) });
   expect(exchanged()).toEqual([...withNear, `${FAR} > self`]);
 });

@@ -25,17 +25,17 @@ function stateOf(writeCount: number, nameLength = 600): DurableState {
 
 /** A file with a snapshot of `first` and a record for each later state. */
 function fileOf(first: DurableState, ...later: DurableState[]) {
-  let { text, head } = encodeState(first);
+  let { text, logEnd } = encodeState(first);
   // These tests decode thousands of files, so shorten the log without moving anything.
-  text = text.replace('"logBytes":262144', '"logBytes": 24576').slice(0, head.offset + 24_576);
+  text = text.replace('"logBytes":262144', '"logBytes": 24576').slice(0, logEnd.offset + 24_576);
   const offsets: number[] = [];
   for (const state of later) {
-    const record = encodeRecord(head, state);
-    offsets.push(head.offset);
-    text = overwrite(text, record.text, head.offset);
-    head = record.head;
+    const record = encodeRecord(logEnd, state);
+    offsets.push(logEnd.offset);
+    text = overwrite(text, record.text, logEnd.offset);
+    logEnd = record.logEnd;
   }
-  return { text, head, offsets };
+  return { text, head: logEnd, offsets };
 }
 
 function writeCountIn(text: string): number | typeof REJECTED {

@@ -10,7 +10,7 @@ import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../../src/library/index.ts';
-import { PERMITS } from '../../../src/library/locks/permits.ts';
+import { PERMIT_COUNT } from '../../../src/library/locks/permits.ts';
 import { temporaryDir } from '../../support/temporary.ts';
 import { until } from '../../support/until.ts';
 
@@ -73,12 +73,12 @@ test('a burst waits in the program until earlier requests have their locks', asy
   const { burst, settle, streams, send } = await scriptedAgent();
   burst('deciding');
   await settle();
-  expect(streams.size).toBe(PERMITS);
+  expect(streams.size).toBe(PERMIT_COUNT);
 
   send('deciding-2', 'grant');
-  await until(() => streams.has(`deciding-${PERMITS}`));
+  await until(() => streams.has(`deciding-${PERMIT_COUNT}`));
   await settle();
-  expect(streams.size).toBe(PERMITS + 1);
+  expect(streams.size).toBe(PERMIT_COUNT + 1);
 });
 
 test('requests that wait for other holders do not hold up the rest', async () => {
@@ -95,7 +95,7 @@ test('requests that are never decided do not hold up the rest forever', async ()
 
 test('a request that is canceled in the queue gives up its place', async () => {
   const { burst, settle, locks, streams, send } = await scriptedAgent();
-  for (let i = 0; i < PERMITS; i++) void locks.hold(`deciding-${i}`, ({ lost }) => lost);
+  for (let i = 0; i < PERMIT_COUNT; i++) void locks.hold(`deciding-${i}`, ({ lost }) => lost);
   await settle();
   const canceled = locks.acquire('free-lock', { signal: AbortSignal.timeout(1) });
   await expect(canceled).rejects.toMatchObject({ code: 'timeout' });
@@ -111,7 +111,7 @@ test('a burst of releases is queued too', async () => {
   stalled.add('ended');
   const released = held.map((lock) => lock.release());
   await settle();
-  expect(calls.ended).toHaveLength(PERMITS);
+  expect(calls.ended).toHaveLength(PERMIT_COUNT);
   resume();
   await Promise.all(released);
   expect(calls.ended).toHaveLength(20);

@@ -7,7 +7,7 @@ import { chmodSync, readFileSync, symlinkSync } from 'node:fs';
 import { createConnection, createServer, type Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { connect as connectHttp } from '../../../src/client/http-client.ts';
+import { createClient as connectHttp } from '../../../src/client/http-client.ts';
 import { locksPath } from '../../../src/client/sockets.ts';
 import {
   ApiUnreachable,
@@ -16,7 +16,7 @@ import {
   LockError,
   type LockWait,
 } from '../../../src/library/index.ts';
-import { PERMITS } from '../../../src/library/locks/permits.ts';
+import { PERMIT_COUNT } from '../../../src/library/locks/permits.ts';
 import { startedAgent, type TestAgent, threeAgents } from '../../support/agents/in-process.ts';
 import { startLibraryProgram } from '../../support/agents/library-program.ts';
 import { serviceJson } from '../../support/data/services.ts';
@@ -699,7 +699,7 @@ test('a program of a normal user continues if its socket changes while requests 
     `for (let i = 0; i < 20; i++) locks.hold('tenant-' + i, () => {});`,
     NOBODY,
   );
-  await until(() => unanswered.length === PERMITS, 'the other requests wait for these');
+  await until(() => unanswered.length === PERMIT_COUNT, 'the other requests wait for these');
 
   chmodSync(socketPath, 0o600);
   for (const socket of unanswered) socket.destroy();

@@ -6,7 +6,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { connect } from '../../../src/library/index.ts';
-import { PERMITS } from '../../../src/library/locks/permits.ts';
+import { PERMIT_COUNT } from '../../../src/library/locks/permits.ts';
 import { HOST_CLOCKS, instantOf } from '../../../src/run/deadline.ts';
 
 const GRANT_STEPS = 16;
@@ -65,7 +65,7 @@ async function overload(
   graceMsOf = (_: number) => 10_000,
 ) {
   const locks = connectedLocks();
-  const capacity = (RUN_STEPS / GRANT_STEPS) * Math.min(lockCount, PERMITS);
+  const capacity = (RUN_STEPS / GRANT_STEPS) * Math.min(lockCount, PERMIT_COUNT);
   const granted: number[] = [];
   for (let i = 0; i < 2 * capacity; i++) {
     const options = {

@@ -5,7 +5,12 @@ import { asMonotonic } from '../../../src/base/pure/monotonic.ts';
 import { Member, tagKey } from '../../../src/membership/index.ts';
 import { digestEntryOf } from '../../../src/membership/spreading/push-counters.ts';
 import { GossipCluster } from '../../simulator/membership/cluster.ts';
-import { crashMs, measureTraffic, median, partition } from '../../simulator/membership/figures.ts';
+import {
+  measureCrashMs,
+  measurePartition,
+  measureTraffic,
+  median,
+} from '../../simulator/membership/figures.ts';
 
 function settled(count: number, seed = 1): GossipCluster {
   const cluster = new GossipCluster(count, { seed });
@@ -18,7 +23,7 @@ describe.each([
   { count: 50, trials: 11, crashLimitMs: 4000, bytesLimit: 2000 },
 ])('with $count hosts', ({ count, trials, crashLimitMs, bytesLimit }) => {
   test(`everyone suspects a crashed host within ${crashLimitMs} ms, at the median`, () => {
-    const times = Array.from({ length: trials }, (_, seed) => crashMs(settled(count, seed)));
+    const times = Array.from({ length: trials }, (_, seed) => measureCrashMs(settled(count, seed)));
     expect(median(times)).toBeLessThan(crashLimitMs);
     // Peers are picked at random, so now and then it takes a few rounds until anyone tries.
     expect(Math.max(...times)).toBeLessThan(10_000);
@@ -31,7 +36,10 @@ describe.each([
   });
 
   test('both sides of a partition suspect only each other, and reunite when it heals', () => {
-    const { splitMs, healMs, falseCount } = partition(settled(count), Math.max(2, count / 5));
+    const { splitMs, healMs, falseCount } = measurePartition(
+      settled(count),
+      Math.max(2, count / 5),
+    );
     expect(splitMs).toBeLessThan(8000);
     expect(healMs).toBeLessThan(3000);
     expect(falseCount).toBe(0);
@@ -52,7 +60,7 @@ test('30 % loss makes nobody suspect in ten agent-hours, and a crash is still no
   cluster.network.lossOf = () => 0.3;
   cluster.run(2 * 3_600_000);
   expect(cluster.suspicions).toEqual([]);
-  expect(crashMs(cluster)).toBeLessThan(10_000);
+  expect(measureCrashMs(cluster)).toBeLessThan(10_000);
 });
 
 test('when 30 % loss sets in among 50 hosts, false suspicions are rare, and soon end', {
@@ -88,7 +96,7 @@ test('timeouts adapt to a round trip of 300 ms, so that agents stop repeating th
   cluster.run(60_000);
   expect(measureTraffic(cluster, 300_000)).toBeLessThan(1.2 * measureTraffic(settled(5), 300_000));
   expect(cluster.suspicions).toEqual([]);
-  expect(crashMs(cluster)).toBeLessThan(8000);
+  expect(measureCrashMs(cluster)).toBeLessThan(8000);
 });
 
 test('a stall of half a second goes unnoticed', () => {
@@ -128,7 +136,7 @@ test('hosts that a CPU quota keeps freezing notice a crash as soon as others', (
     const cluster = new GossipCluster(5, { seed });
     for (const host of cluster.hosts) cluster.starve(host, 80, 20);
     cluster.run(40_000);
-    return crashMs(cluster);
+    return measureCrashMs(cluster);
   });
   expect(median(times)).toBeLessThan(3700);
 });

@@ -227,7 +227,7 @@ describe('in a partition', () => {
   test.for([3, 5, 10, 20])('%i of 1,000 know within 6 s, and find each other', (runningCount) => {
     const cluster = new GossipCluster(1000, { runningCount });
     // They would meet through the seeds, which a real minority seldom has.
-    for (const { above } of cluster.running) above.seeds = () => [];
+    for (const { upperLayer } of cluster.running) upperLayer.seeds = () => [];
     expect(cutOff(cluster, runningCount).ms).toBeLessThanOrEqual(6000);
     expect(split(cluster, runningCount).ms).toBeLessThanOrEqual(30_000);
   });

@@ -6,13 +6,13 @@ import { asMonotonic } from '../../../src/base/pure/monotonic.ts';
 import { TAG_LIMITS, tagKey, VALUE_LIMITS, Values } from '../../../src/membership/index.ts';
 import { decode, encode } from '../../../src/network/wire/index.ts';
 import { GossipCluster } from '../../simulator/membership/cluster.ts';
-import { median, tagMs } from '../../simulator/membership/figures.ts';
+import { measureTagChangeMs, median } from '../../simulator/membership/figures.ts';
 
 test.each([5, 50])(
   'a changed tag reaches all of %i hosts within a second, at the median',
   (count) => {
     const cluster = new GossipCluster(count);
-    const times = Array.from({ length: 21 }, () => tagMs(cluster));
+    const times = Array.from({ length: 21 }, () => measureTagChangeMs(cluster));
     expect(median(times)).toBeLessThan(1000);
     expect(Math.max(...times)).toBeLessThan(3000);
   },

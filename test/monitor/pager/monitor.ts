@@ -60,7 +60,7 @@ export function startMonitor(agent: Agent) {
     services: () =>
       clusterServices({ view: agent.view, services, reports }, clock.nowMs(), clock.bootMs()),
   });
-  problems.begin();
+  problems.start();
 
   let reported = '';
   return {

@@ -17,7 +17,7 @@ export const MUTANTS: Readonly<Record<string, Edit>> = {
   'a failed command counts as sent': ['alert-sender', 'if (failure !== null) return;', ''],
   'all hosts send at once': ['alert-sender', 'hostsAhead * STAGGER_MS', '0'],
   'retry without a pause': ['retries', 'first: 30_000', 'first: 0'],
-  'a corrected hook forgets': ['alerts', 'new Episodes(episodes)', 'new Episodes([])'],
+  'a corrected hook forgets': ['alerts', 'new Episodes(inheritedEpisodes)', 'new Episodes([])'],
   'the end of a problem is no news': [
     'alert-reasons',
     'stillOpen.size < last.open.length',

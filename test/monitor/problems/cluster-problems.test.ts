@@ -40,22 +40,22 @@ function setup() {
 
 test('a host that is down for longer than a restart is missing', () => {
   const { peers, pass, cluster } = setup();
-  peers.change('n2', { state: 'failed', ageMs: 4 * MINUTE_MS });
+  peers.fields('n2', { state: 'failed', ageMs: 4 * MINUTE_MS });
   expect(pass(4 * MINUTE_MS)).toEqual([]);
-  peers.change('n2', { state: 'failed', ageMs: 6 * MINUTE_MS });
+  peers.fields('n2', { state: 'failed', ageMs: 6 * MINUTE_MS });
   expect(pass(2 * MINUTE_MS)).toEqual(['host-missing n2']);
   expect(cluster.problems()[0]).toMatchObject({
     message: 'n2 is down',
     hint: expect.stringContaining('leave n2'),
   });
-  peers.change('n2', { state: 'alive' });
+  peers.fields('n2', { state: 'alive' });
   expect(pass(0)).toEqual([]);
 });
 
 test('a host that is retired after our restart is not missing once it drops off the list', () => {
   const { peers, state, pass } = setup();
   state.voters = ['n1'];
-  peers.change('n2', { state: 'stopped' });
+  peers.fields('n2', { state: 'stopped' });
   pass(60 * MINUTE_MS);
   peers.members = [peers.member('n1')];
   expect(pass(MINUTE_MS)).toEqual([]);
@@ -64,7 +64,7 @@ test('a host that is retired after our restart is not missing once it drops off 
 test('a host without a majority does not report that the others are missing', () => {
   const { peers, pass } = setup();
   peers.fenced.add('n1');
-  peers.change('n2', { state: 'failed', ageMs: 10 * MINUTE_MS });
+  peers.fields('n2', { state: 'failed', ageMs: 10 * MINUTE_MS });
   expect(pass(10 * MINUTE_MS)).toEqual([]);
 });
 

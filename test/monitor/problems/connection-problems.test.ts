@@ -34,8 +34,8 @@ class Host {
   });
 
   constructor() {
-    for (const name of ['n2', 'n3']) this.peers.change(name, { isVoter: true });
-    this.#connections.begin();
+    for (const name of ['n2', 'n3']) this.peers.fields(name, { isVoter: true });
+    this.#connections.start();
   }
 
   /** Lets `count` test intervals pass, and returns the problems. */
@@ -81,9 +81,9 @@ test.each([
   async (_blocked, path, problems) => {
     const host = new Host();
     host.paths.set('n2', { address: '10.0.0.2:7946', ...path });
-    host.peers.change('n2', { isHeardDirectly: false });
+    host.peers.fields('n2', { isHeardDirectly: false });
     expect(await host.after(1)).toEqual(problems);
-    host.peers.change('n2', { isHeardDirectly: true });
+    host.peers.fields('n2', { isHeardDirectly: true });
     expect(await host.after(0)).toEqual([]);
   },
 );
@@ -91,10 +91,10 @@ test.each([
 test('a host that nobody can reach is down, which is not a connection problem', async () => {
   const host = new Host();
   host.paths.set('n2', { address: '10.0.0.2:7946', there: NO_TCP, back: null });
-  host.peers.change('n2', { isHeardDirectly: false, state: 'suspect' });
+  host.peers.fields('n2', { isHeardDirectly: false, state: 'suspect' });
   expect(await host.after(1)).toEqual([]);
   // The voters can't declare it failed, because one of their disks hangs.
-  host.peers.change('n2', { state: 'alive', ageMs: 12_000 });
+  host.peers.fields('n2', { state: 'alive', ageMs: 12_000 });
   expect(await host.after(1)).toEqual([]);
 });
 
@@ -111,19 +111,19 @@ test('a test that failed while a host was down does not blame a firewall when it
   const host = new Host();
   host.paths.set('n2', { address: '10.0.0.2:7946', there: NO_TCP, back: null });
   host.unanswered.add('n2');
-  host.peers.change('n2', { isHeardDirectly: false, state: 'suspect' });
+  host.peers.fields('n2', { isHeardDirectly: false, state: 'suspect' });
   await host.after(1);
-  host.peers.change('n2', { isHeardDirectly: true, state: 'alive' });
+  host.peers.fields('n2', { isHeardDirectly: true, state: 'alive' });
   expect(await host.after(0)).toEqual([]);
   expect(await host.after(1)).toEqual(['tcp-blocked n1→n2: TCP is blocked, although UDP works']);
 });
 
 test('silent members are tested one at a time', async () => {
   const host = new Host();
-  for (const name of ['n2', 'n3']) host.peers.change(name, { isHeardDirectly: false });
+  for (const name of ['n2', 'n3']) host.peers.fields(name, { isHeardDirectly: false });
   await host.after(5);
   expect(host.tested).toEqual(['n2', 'n3', 'n2', 'n3', 'n2']);
-  host.peers.change('n2', { state: 'left' });
+  host.peers.fields('n2', { state: 'left' });
   await host.after(2);
   expect(host.tested.slice(5)).toEqual(['n3', 'n3']);
 });
@@ -147,7 +147,7 @@ test.each([
     const host = new Host();
     host.misaddressed = [{ name, address: address('172.17.0.2:7946'), source: '10.0.0.2:7946' }];
     host.paths.set('n2', { address: '10.0.0.2:7946', there: NO_UDP, back: OPEN });
-    host.peers.change('n2', { isHeardDirectly: false });
+    host.peers.fields('n2', { isHeardDirectly: false });
     expect(await host.after(1)).toHaveLength(count);
   },
 );

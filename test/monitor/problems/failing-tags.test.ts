@@ -13,11 +13,11 @@ function fleet(count: number) {
   const peers = new FakePeers('n1', ...hosts);
   const { time } = peers;
   const pass = (host: string): void =>
-    peers.change(host, { isGossipOnly: true, tags: { web: '80' }, values: Values.NONE });
+    peers.fields(host, { isGossipOnly: true, tags: { web: '80' }, values: Values.NONE });
   const fail = (host: string): void =>
-    peers.change(host, { tags: {}, values: Values.NONE.with({ 'failing/web': '' }, time.nowMs()) });
+    peers.fields(host, { tags: {}, values: Values.NONE.with({ 'failing/web': '' }, time.nowMs()) });
   hosts.forEach(pass);
-  for (const host of hosts) peers.change(host, { counter: AN_HOUR_OF_TICKS });
+  for (const host of hosts) peers.fields(host, { counter: AN_HOUR_OF_TICKS });
   const problems = () => failingTagProblems(peers.viewOf('n1'), time.nowMs());
   return { peers, time, hosts, pass, fail, problems };
 }
@@ -34,7 +34,7 @@ test('a check that fails on one host is a problem after a minute, until that hos
   fail('g2');
   time.pass(60_000);
   expect(problems()).toMatchObject([{ message: 'the check of the tag web is failing on g2' }]);
-  peers.change('g2', { state: 'suspect' });
+  peers.fields('g2', { state: 'suspect' });
   expect(problems()).toEqual([]);
 });
 
@@ -47,9 +47,9 @@ test('a check that fails on most hosts is a problem at once, as in a crash loop'
 test("a tag's first host gets a minute to start its application", () => {
   const { peers, fail, problems } = fleet(1);
   fail('g1');
-  peers.change('g1', { counter: 100, ageMs: 58_000 });
+  peers.fields('g1', { counter: 100, ageMs: 58_000 });
   expect(problems()).toEqual([]);
-  peers.change('g1', { ageMs: 59_000 });
+  peers.fields('g1', { ageMs: 59_000 });
   expect(problems()).toMatchObject([{ code: 'tag-unavailable' }]);
 });
 
@@ -66,8 +66,8 @@ test('a rolling deploy is no problem, although some check fails throughout', () 
 test("five hosts that fail one tag don't hide another tag from the alert", () => {
   const { peers, time, hosts, fail, problems } = fleet(8);
   hosts.slice(0, 5).forEach(fail);
-  peers.change('g6', { values: Values.NONE.with({ 'failing/api': '' }, time.nowMs()) });
-  peers.change('g7', { tags: { api: '81' } });
+  peers.fields('g6', { values: Values.NONE.with({ 'failing/api': '' }, time.nowMs()) });
+  peers.fields('g7', { tags: { api: '81' } });
   time.pass(60_000);
   const found = problems();
   const situation: Partial<Situation> = { problems: found, lasting: new Set(found) };
@@ -78,7 +78,7 @@ test("five hosts that fail one tag don't hide another tag from the alert", () =>
 test('the member list is read twice, however many different tags are failing', () => {
   const { peers, time, hosts } = fleet(50);
   for (const host of hosts) {
-    peers.change(host, { values: Values.NONE.with({ [`failing/${host}`]: '' }, time.nowMs()) });
+    peers.fields(host, { values: Values.NONE.with({ [`failing/${host}`]: '' }, time.nowMs()) });
   }
   const view = peers.viewOf('n1');
   const members = vi.spyOn(view, 'members');

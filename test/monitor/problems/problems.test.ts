@@ -47,7 +47,7 @@ class Cluster {
   start(name: string): void {
     const { peers } = this;
     // A new process starts without values. Its counter says that it has had time to settle.
-    peers.change(name, { values: Values.NONE, counter: (60 * MINUTE_MS) / COUNTER_TICK_MS });
+    peers.fields(name, { values: Values.NONE, counter: (60 * MINUTE_MS) / COUNTER_TICK_MS });
     const view = () =>
       peers.viewOf(name, {
         members: (_now, _bootMs, matches = () => true) =>
@@ -86,7 +86,7 @@ class Cluster {
       alerts: { update: () => {}, problems: () => [] },
     });
     this.reports.set(name, serviceReports);
-    agent.begin();
+    agent.start();
     this.agents.set(name, agent);
   }
 
@@ -175,14 +175,14 @@ test('a problem of the whole cluster is shown once, and has no host', () => {
 test('an agent that has just started shows the problems of the others as soon as it lists them', () => {
   const cluster = withFullDisk('n1', 'n2');
   cluster.time.pass(10 * MINUTE_MS);
-  cluster.peers.change('n1', { sessionNumber: 1_790_000_000_001 });
+  cluster.peers.fields('n1', { sessionNumber: 1_790_000_000_001 });
   cluster.start('n1');
   expect(cluster.shownBy('n1')).toEqual(['n2 disk-full']);
 });
 
 test('the problems of a failed host are no longer shown', () => {
   const cluster = withFullDisk('n1', 'n2');
-  cluster.peers.change('n2', { state: 'failed' });
+  cluster.peers.fields('n2', { state: 'failed' });
   expect(cluster.shownBy('n1')).toEqual([]);
 });
 
@@ -270,9 +270,9 @@ test('services arrive without TCP, and from a host that is only listed later', (
 test('a host does not blame its own clock before it has compared it with two others', () => {
   const cluster = new Cluster('n1', 'n2', 'n3');
   cluster.aheadMs.set('n3', 90_000);
-  cluster.peers.change('n2', { state: 'stopped' });
+  cluster.peers.fields('n2', { state: 'stopped' });
   cluster.time.pass(10_000);
-  cluster.peers.change('n2', { state: 'alive' });
+  cluster.peers.fields('n2', { state: 'alive' });
   expect(cluster.shownBy('n1')).toEqual([]);
 });
 
@@ -304,7 +304,7 @@ test('for a periodic job, a host compares its clock immediately, and notices whe
 
 test('a gossip-only member keeps its problems to itself, and nobody compares clocks with it', () => {
   const cluster = new Cluster('n1', 'n2');
-  cluster.peers.change('n2', { isGossipOnly: true, hasSession: false });
+  cluster.peers.fields('n2', { isGossipOnly: true, hasSession: false });
   cluster.problems.set('n2', [diskFull]);
   cluster.time.pass(5 * MINUTE_MS);
   expect(['n1', 'n2'].map((name) => cluster.shownBy(name))).toEqual([[], ['n2 disk-full']]);
@@ -380,7 +380,7 @@ describe('alerts about a service', () => {
     const backoff = new Backoff();
     for (let turn = 0; turn < 8; turn++) {
       crash('n1', 30_000);
-      time.pass(backoff.beginPause());
+      time.pass(backoff.nextPauseMs());
     }
     expect(alerts()).toEqual(['problem service-failing']);
     run('n1', 90_000);

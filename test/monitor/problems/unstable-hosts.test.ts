@@ -12,7 +12,7 @@ function rack(count: number) {
   const peers = new FakePeers('n1', ...hosts);
   const { time } = peers;
   const turnUnstable = (host: string): void =>
-    peers.change(host, {
+    peers.fields(host, {
       isUnstable: true,
       values: Values.NONE.with({ [UNSTABLE]: '' }, time.nowMs()),
     });
@@ -42,7 +42,7 @@ test('a rack whose hosts find out one by one is one problem, with one alert', ()
 test('the problem outlasts an outage of the link, but not the death of the host', () => {
   const { peers, time, turnUnstable, problems } = rack(3);
   turnUnstable('g2');
-  peers.change('g2', { state: 'suspect', since: time.nowMs() });
+  peers.fields('g2', { state: 'suspect', since: time.nowMs() });
   time.pass(30_000);
   expect(problems()).toHaveLength(1);
 

@@ -68,9 +68,9 @@ describe('a keyring', () => {
   const both = Keyring.of(old, 1000).add(heldOf(next, true))!;
 
   test('survives a round trip', () => {
-    const used = both.use(next.id, 3000);
+    const used = both.switchTo(next.id, 3000);
     expect(
-      keyringOf(used.print()).all.map(({ key, ...held }) => ({ ...held, secret: key.reveal() })),
+      keyringOf(used.toText()).all.map(({ key, ...held }) => ({ ...held, secret: key.reveal() })),
     ).toEqual([
       { id: next.id, sinceMs: 2000, dropAtMs: null, isShared: true, secret: next.reveal() },
       {
@@ -84,20 +84,20 @@ describe('a keyring', () => {
   });
 
   test('keeps the old key for a day', () => {
-    const used = both.use(next.id, 3000);
+    const used = both.switchTo(next.id, 3000);
     expect(used.withoutExpired(3000 + KEPT_MS - 1).get(old.id)).toBeDefined();
     expect(used.withoutExpired(3000 + KEPT_MS).all.map(({ id }) => id)).toEqual([next.id]);
     expect(used.drop(next.id).first.id).toBe(next.id);
     expect(used.drop(old.id).get(old.id)).toBeUndefined();
     expect(used.add(heldOf(old, false))!.get(old.id)).toMatchObject({ dropAtMs: null });
-    expect(used.use(old.id, 4000).first).toMatchObject({ id: old.id, dropAtMs: null });
+    expect(used.switchTo(old.id, 4000).first).toMatchObject({ id: old.id, dropAtMs: null });
   });
 
   test('that is full drops the oldest replaced key', () => {
     let keyring = both;
     const used = Array.from({ length: KEYS_MAX }, () => Key.generate());
     for (const [i, key] of used.entries()) {
-      keyring = keyring.add(heldOf(key, true))!.use(key.id, 3000 + i);
+      keyring = keyring.add(heldOf(key, true))!.switchTo(key.id, 3000 + i);
     }
     expect(keyring.all).toHaveLength(KEYS_MAX);
     expect(keyring.first.id).toBe(used.at(-1)!.id);

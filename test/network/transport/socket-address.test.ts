@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { fromSocket } from '../../../src/network/transport/socket-address.ts';
+import { addressFromSocket } from '../../../src/network/transport/socket-address.ts';
 import {
   canonicalHost,
   isLinkLocalHost,
@@ -70,6 +70,6 @@ test('loopback, link-local and unspecified addresses are recognized', () => {
 });
 
 test('an IPv4 peer on a dual-stack socket has its IPv4 address', () => {
-  expect(fromSocket('::ffff:10.0.0.1', 7946)).toBe('10.0.0.1:7946');
-  expect(fromSocket('fe80::1%eth0', 7946)).toBe('[fe80::1%eth0]:7946');
+  expect(addressFromSocket('::ffff:10.0.0.1', 7946)).toBe('10.0.0.1:7946');
+  expect(addressFromSocket('fe80::1%eth0', 7946)).toBe('[fe80::1%eth0]:7946');
 });

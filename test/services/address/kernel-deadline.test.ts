@@ -3,14 +3,14 @@
 import { spawnSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
 import {
+  perlWithDeadline,
   SUPPORTS_DEADLINES,
-  untilDeadline,
 } from '../../../src/services/address/kernel-deadline.ts';
 import { sharedClockMs } from '../../../src/services/shared-clock.ts';
 
 /** `spawnSync` blocks this process, just as starvation would. */
 function run(seconds: number, script: string) {
-  const { args, env } = untilDeadline(sharedClockMs() / 1000 + seconds, ['sh', '-c', script]);
+  const { args, env } = perlWithDeadline(sharedClockMs() / 1000 + seconds, ['sh', '-c', script]);
   return spawnSync('perl', args, { env, encoding: 'utf8' });
 }
 

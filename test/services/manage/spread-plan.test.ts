@@ -2,19 +2,19 @@
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { type PlannedService, planServices } from '../../../src/services/manage/spread-plan.ts';
+import { planServices, type ServiceToPlace } from '../../../src/services/manage/spread-plan.ts';
 
 const HOSTS = ['h1', 'h2', 'h3'];
 
 function service(
   name: string,
   runsOn: string | null,
-  change: Partial<PlannedService> = {},
-): PlannedService {
+  change: Partial<ServiceToPlace> = {},
+): ServiceToPlace {
   return { name, runsOn, hosts: HOSTS, prefer: [], ...change };
 }
 
-function tenServices(runsOn: (i: number) => string | null): PlannedService[] {
+function tenServices(runsOn: (i: number) => string | null): ServiceToPlace[] {
   return Array.from({ length: 10 }, (_, i) => service(`s${i}`, runsOn(i)));
 }
 
@@ -22,7 +22,7 @@ function countsOf(plan: ReadonlyMap<string, string>): number[] {
   return HOSTS.map((host) => [...plan.values()].filter((assigned) => assigned === host).length);
 }
 
-function movesOf(plan: ReadonlyMap<string, string>, services: readonly PlannedService[]): string[] {
+function movesOf(plan: ReadonlyMap<string, string>, services: readonly ServiceToPlace[]): string[] {
   return services
     .filter(({ name, runsOn }) => runsOn !== null && plan.get(name) !== runsOn)
     .map(({ name }) => name);
@@ -66,7 +66,7 @@ const anyServices = fc
     }),
     { maxLength: 6 },
   )
-  .map((list) => list.map((planned, i): PlannedService => ({ ...planned, name: `s${i}` })));
+  .map((list) => list.map((planned, i): ServiceToPlace => ({ ...planned, name: `s${i}` })));
 
 test('no single move makes the distribution more even', () => {
   fc.assert(

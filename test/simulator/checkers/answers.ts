@@ -87,9 +87,9 @@ export class Answers implements Checker {
         : this.#historyOf(clusterId).addClusterState(clusterState);
     }
     if (effect.kind !== 'command-result') return null;
-    const waiting = this.#unanswered.get(host)!;
-    const answered = waiting.get(effect.ticket);
-    waiting.delete(effect.ticket);
+    const unanswered = this.#unanswered.get(host)!;
+    const answered = unanswered.get(effect.ticket);
+    unanswered.delete(effect.ticket);
     return answered?.history.addAnswer(answered.issued, effect.result, versionOf(host)) ?? null;
   }
 
@@ -130,7 +130,7 @@ class History {
    * The `done` answers that we can't check yet. An agent uses a version before writing it to disk
    * (R5), so an answer can come before we have seen its version.
    */
-  #uncheckedDones: { readonly issued: IssuedCommand; readonly version: number }[] = [];
+  #uncheckedDoneAnswers: { readonly issued: IssuedCommand; readonly version: number }[] = [];
 
   /**
    * Returns the id that had this name in `version`. If nobody has written that version yet, uses
@@ -159,7 +159,7 @@ class History {
   addAnswer(issued: IssuedCommand, result: CommandResult, version: number): string | null {
     if (result.kind === 'done') {
       if (issued.expected.isCompareAndSet) issued.lastVersion = version;
-      this.#uncheckedDones.push({ issued, version });
+      this.#uncheckedDoneAnswers.push({ issued, version });
       return this.#checkDoneAnswers();
     }
     // After these two errors, the change may still happen: no majority answered, or a leave was
@@ -190,8 +190,10 @@ class History {
    * or returns null.
    */
   #checkDoneAnswers(): string | null {
-    const due = this.#uncheckedDones.filter(({ version }) => version <= this.#newestVersion);
-    this.#uncheckedDones = this.#uncheckedDones.filter((claim) => !due.includes(claim));
+    const due = this.#uncheckedDoneAnswers.filter(({ version }) => version <= this.#newestVersion);
+    this.#uncheckedDoneAnswers = this.#uncheckedDoneAnswers.filter(
+      (answer) => !due.includes(answer),
+    );
     for (const { issued, version } of due) {
       const { host, command, expected, fromVersion } = issued;
       const clusterStates = [...this.#clusterStates.values()].filter(

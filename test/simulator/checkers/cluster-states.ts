@@ -108,29 +108,31 @@ export class ClusterStates implements Checker {
       return `${transition} a name has two sessions`;
     }
     for (const session of open) {
-      const last = previous.sessions.find(({ id }) => id === session.id);
-      const isSame =
-        last?.number === session.number &&
-        last.end === null &&
-        last.incarnation.lo === session.incarnation.lo;
+      const previousSession = previous.sessions.find(({ id }) => id === session.id);
+      const wasAlreadyOpen =
+        previousSession?.number === session.number &&
+        previousSession.end === null &&
+        previousSession.incarnation.lo === session.incarnation.lo;
       // A session's number is the version that opened it, so a new session's is `next.version`.
-      if (!isSame && session.number !== next.version) {
+      if (!wasAlreadyOpen && session.number !== next.version) {
         return `${transition} the session ${session.number} of ${session.name} opens again`;
       }
     }
 
-    const lost = previous.sessions.find(
+    const lostSession = previous.sessions.find(
       (session) =>
         session.end === null &&
         !next.sessions.some(({ id, name }) => id === session.id || name === session.name),
     );
-    if (lost !== undefined) return `${transition} the open session of ${lost.name} disappears`;
+    if (lostSession !== undefined) {
+      return `${transition} the open session of ${lostSession.name} disappears`;
+    }
 
-    const stray = next.assignments.find(
+    const orphanedLock = next.assignments.find(
       ({ id, token }) => !open.some((session) => session.id === id && session.number <= token),
     );
-    if (stray !== undefined) {
-      return `${transition} the lock ${stray.lock} belongs to no open session`;
+    if (orphanedLock !== undefined) {
+      return `${transition} the lock ${orphanedLock.lock} belongs to no open session`;
     }
     for (const { lock, slot, token } of previous.assignments) {
       if (

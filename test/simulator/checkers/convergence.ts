@@ -42,12 +42,12 @@ export class Convergence implements Checker {
       const difference = this.#findDifference(progress.convergedMs === null);
       if (difference === null) progress.convergedMs ??= nowMs;
       else if (isOverdue) {
-        const sinceMs = nowMs - spell.fromMs;
-        const earlier =
+        const elapsedMs = nowMs - spell.fromMs;
+        const convergedNote =
           progress.convergedMs === null
             ? ''
             : ` (it did agree after ${(progress.convergedMs - spell.fromMs).toFixed(0)} ms)`;
-        return `${sinceMs.toFixed(0)} ms after the last fault, bound ${spell.withinMs} ms: ${difference}${earlier}`;
+        return `${elapsedMs.toFixed(0)} ms after the last fault, bound ${spell.withinMs} ms: ${difference}${convergedNote}`;
       }
     }
     return null;

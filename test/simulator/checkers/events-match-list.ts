@@ -32,7 +32,7 @@ function hasEnded(state: MemberStateJson | undefined): boolean {
 }
 
 /** A member's state according to its last event, and that event's time on the agent's clock. */
-interface Change {
+interface StateChange {
   readonly state: MemberStateJson;
   readonly atMs: number;
 }
@@ -41,9 +41,9 @@ export class EventsMatchList implements Checker {
   readonly rule = 'events-match-list';
   readonly #world: World;
   /** The list that each agent's events add up to, by host index and member name. */
-  readonly #replayed: Map<string, Change>[] = [];
+  readonly #replayed: Map<string, StateChange>[] = [];
   /** The last change of each agent's own state, by host index. Undefined until its first fence. */
-  readonly #ownChanges: (Change | undefined)[] = [];
+  readonly #ownChanges: (StateChange | undefined)[] = [];
   /** The hosts whose agents have emitted `quorate`, and haven't fenced themselves since. */
   readonly #quorateHosts = new Set<Host>();
 

@@ -47,7 +47,8 @@ export function expectedEffectOf(
       return becomesTrue(({ profile }) => profile === command.profile);
     case 'leave':
       return {
-        isConfirmedBy: (later) => !isVoter(later, self) || isLastMember(later, self),
+        isConfirmedBy: (clusterState) =>
+          !isVoter(clusterState, self) || isLastMember(clusterState, self),
         explains: losesVote(self),
       };
     case 'forget': {

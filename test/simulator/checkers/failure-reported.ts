@@ -33,9 +33,9 @@ interface Crash {
   readonly name: string;
   readonly sessionNumber: number;
   /** When the time limit began: at the kill, or at the latest change of the failover delay. */
-  atMs: number;
+  waitingSinceMs: number;
   /** The survivors that have yet to report the failure. */
-  readonly waiting: Set<Host>;
+  readonly yetToReport: Set<Host>;
 }
 
 export class FailureReported implements Checker {
@@ -69,13 +69,13 @@ export class FailureReported implements Checker {
       return null;
     }
     const { id, name } = host.identity;
-    for (const crash of this.#crashes) crash.waiting.delete(host);
+    for (const crash of this.#crashes) crash.yetToReport.delete(host);
     this.#crashes.push({
       id,
       name,
       sessionNumber: this.#world.leases.of(host).sessionNumber,
-      atMs: nowMs,
-      waiting: new Set(survivors),
+      waitingSinceMs: nowMs,
+      yetToReport: new Set(survivors),
     });
     return null;
   }
@@ -85,12 +85,12 @@ export class FailureReported implements Checker {
     if (event.type === 'fenced') this.#cancelChecks();
     // A change of the failover delay restarts the voters' wait (R13).
     if (event.type === 'cluster-state-changed' && event.reason.includes('failover delay')) {
-      for (const crash of this.#crashes) crash.atMs = this.#world.nowMs;
+      for (const crash of this.#crashes) crash.waitingSinceMs = this.#world.nowMs;
     }
     if (event.type === 'member-failed') {
       for (const crash of this.#crashes) {
         if (crash.id === event.id && event.sessionNumber >= crash.sessionNumber) {
-          crash.waiting.delete(host);
+          crash.yetToReport.delete(host);
         }
       }
     }
@@ -108,14 +108,14 @@ export class FailureReported implements Checker {
       );
     this.#seenLinkChangeCount = links.changeCount;
     if (hasFault) this.#cancelChecks();
-    for (const { name, atMs, waiting } of this.#crashes) {
-      const [first] = waiting;
+    for (const { name, waitingSinceMs, yetToReport } of this.#crashes) {
+      const [first] = yetToReport;
       const extraMs = extraWaitMs(this.#world.failoverDelayMsMax) / (1 - CLOCK_RATE_ERROR);
-      if (first !== undefined && nowMs > atMs + this.#timeLimitMs + extraMs) {
-        return `${first.name} has not reported that ${name} failed, ${(nowMs - atMs).toFixed(0)} ms after it was killed, bound ${this.#timeLimitMs.toFixed(0)} ms`;
+      if (first !== undefined && nowMs > waitingSinceMs + this.#timeLimitMs + extraMs) {
+        return `${first.name} has not reported that ${name} failed, ${(nowMs - waitingSinceMs).toFixed(0)} ms after it was killed, bound ${this.#timeLimitMs.toFixed(0)} ms`;
       }
     }
-    this.#crashes = this.#crashes.filter(({ waiting }) => waiting.size > 0);
+    this.#crashes = this.#crashes.filter(({ yetToReport }) => yetToReport.size > 0);
     return null;
   }
 
@@ -129,10 +129,10 @@ export class FailureReported implements Checker {
     return this.#world.nowMs - this.#lastFaultMs > FAULT_FREE_MS + this.#world.delayMsMax;
   }
 
-  #areSurvivorsHealthy(survivors: readonly Host[], dead: Host): boolean {
+  #areSurvivorsHealthy(survivors: readonly Host[], victim: Host): boolean {
     const { leases } = this.#world;
     const clusterState = survivors[0]?.process?.node.clusterState ?? null;
-    if (clusterState === null || dead.isCopy) return false;
+    if (clusterState === null || victim.hasCopiedState) return false;
     for (const other of survivors) {
       const node = other.process?.node;
       if (
@@ -142,10 +142,10 @@ export class FailureReported implements Checker {
       ) {
         return false;
       }
-      const row = node.members(other.clock.nowMs()).find(({ id }) => id === dead.identity.id);
+      const row = node.members(other.clock.nowMs()).find(({ id }) => id === victim.identity.id);
       if (
         row === undefined ||
-        row.sessionNumber !== leases.of(dead).sessionNumber ||
+        row.sessionNumber !== leases.of(victim).sessionNumber ||
         (row.state !== 'alive' && row.state !== 'suspect')
       ) {
         return false;

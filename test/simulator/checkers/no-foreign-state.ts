@@ -17,9 +17,9 @@ export class NoForeignClusterState implements Checker {
   readonly #world: World;
   readonly #clusterOf = new Map<NodeId, string>();
   /** The ids that a recovery has already moved to a new cluster. */
-  readonly #recovered = new Set<NodeId>();
+  readonly #recoveredIds = new Set<NodeId>();
   /** Every cluster seen so far, and whether it has *formed*: has ever had a session. */
-  readonly #hasHadSession = new Map<string, boolean>();
+  readonly #hasFormedByCluster = new Map<string, boolean>();
 
   constructor(world: World) {
     this.#world = world;
@@ -30,16 +30,16 @@ export class NoForeignClusterState implements Checker {
       if (effect.kind !== 'persist' || effect.state.clusterId === null) continue;
       const { id, clusterId, clusterState } = effect.state;
       const previous = this.#clusterOf.get(id);
-      if (previous !== undefined && previous !== clusterId && !host.isCopy) {
-        if (!host.mayRecover || this.#recovered.has(id)) {
+      if (previous !== undefined && previous !== clusterId && !host.hasCopiedState) {
+        if (!host.mayRecover || this.#recoveredIds.has(id)) {
           return `goes from cluster ${previous} to ${clusterId}`;
         }
-        this.#recovered.add(id);
+        this.#recoveredIds.add(id);
       }
       this.#clusterOf.set(id, clusterId);
-      if (clusterState === null || this.#hasHadSession.get(clusterId)) continue;
-      const isNew = !this.#hasHadSession.has(clusterId);
-      this.#hasHadSession.set(clusterId, clusterState.sessions.length > 0);
+      if (clusterState === null || this.#hasFormedByCluster.get(clusterId)) continue;
+      const isNew = !this.#hasFormedByCluster.has(clusterId);
+      this.#hasFormedByCluster.set(clusterId, clusterState.sessions.length > 0);
       const mayFormAlone =
         host.launch.isFounder || host.mayRecover || this.#world.preexistingClusterId === clusterId;
       if (isNew && clusterState.voters.length === 1 && !mayFormAlone) {
@@ -52,7 +52,7 @@ export class NoForeignClusterState implements Checker {
   ended(host: Host, end: ProcessEnd): string | null {
     if (end.kind === 'killed' || end.reason !== 'rejoin') return null;
     const ownCluster = this.#clusterOf.get(host.identity.id) ?? '';
-    return this.#hasHadSession.size > 1 || this.#hasHadSession.get(ownCluster) === false
+    return this.#hasFormedByCluster.size > 1 || this.#hasFormedByCluster.get(ownCluster) === false
       ? null
       : `rejoins, but there is no other cluster: ${end.message}`;
   }

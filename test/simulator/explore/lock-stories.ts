@@ -97,7 +97,7 @@ function requestInTurn(sim: Simulation, count: number): void {
 /** Returns the indices of the hosts that are running a command under the lock. */
 function holderIndices(sim: Simulation): readonly number[] {
   return sim.world.hosts
-    .filter(({ children }) => children.some(({ place }) => place?.lock === LOCK_A.lock))
+    .filter(({ children }) => children.some(({ heldLock }) => heldLock?.lock === LOCK_A.lock))
     .map(({ index }) => index);
 }
 

@@ -23,7 +23,7 @@ export function measureTraffic(cluster: GossipCluster, forMs: number): number {
 }
 
 /** Crashes a random host, and returns the time until all the others suspect it. */
-export function crashMs(cluster: GossipCluster): number {
+export function measureCrashMs(cluster: GossipCluster): number {
   const victim = pickHost(cluster);
   cluster.crash(victim);
   return cluster.timeUntil((host) => host.isSuspecting(victim));
@@ -33,7 +33,7 @@ export function crashMs(cluster: GossipCluster): number {
  * Pauses a random host for a minute, and returns the time until the first peer suspects it, or the
  * whole minute if none does.
  */
-export function pauseUntilSuspectMs(cluster: GossipCluster): number {
+export function measurePauseUntilSuspectMs(cluster: GossipCluster): number {
   const paused = pickHost(cluster);
   const fromMs = cluster.nowMs;
   cluster.stall(paused, 60_000);
@@ -46,7 +46,7 @@ export function pauseUntilSuspectMs(cluster: GossipCluster): number {
  * Stalls one host for four seconds. A second after it wakes up, crashes another. Returns the time
  * until all the survivors suspect the crashed host.
  */
-export function crashAfterStallMs(cluster: GossipCluster): number {
+export function measureCrashAfterStallMs(cluster: GossipCluster): number {
   const [stalled, victim] = cluster.random.sample(cluster.running, 2);
   cluster.stall(stalled!, 4000);
   cluster.run(5000);
@@ -58,12 +58,12 @@ export function crashAfterStallMs(cluster: GossipCluster): number {
  * Moves one host far away from the others, and crashes another. Returns the time until all the
  * nearby hosts suspect the crashed one (`nearMs`), and until the distant host does too (`farMs`).
  */
-export function crashBesideFarHost(
+export function measureCrashWithFarHost(
   cluster: GossipCluster,
   roundTripMs: number,
 ): { readonly nearMs: number; readonly farMs: number } {
   const [far, victim] = cluster.random.sample(cluster.running, 2);
-  cluster.network.distancesMs.set(far!.number, roundTripMs);
+  cluster.network.extraRoundTripsMs.set(far!.number, roundTripMs);
   cluster.run(120_000);
   cluster.crash(victim!);
   const nearMs = cluster.timeUntil((host) => host === far || host.isSuspecting(victim!));
@@ -71,7 +71,7 @@ export function crashBesideFarHost(
 }
 
 /** Changes a tag on a random host, and returns the time until all the others have the new value. */
-export function tagMs(cluster: GossipCluster): number {
+export function measureTagChangeMs(cluster: GossipCluster): number {
   const owner = pickHost(cluster);
   const key = tagKey('version');
   const value = `1.${owner.self.values.version}`;
@@ -84,7 +84,7 @@ export function tagMs(cluster: GossipCluster): number {
 /**
  * Starts a new agent, and returns the time until it lists every running agent and they all list it.
  */
-export function joinMs(cluster: GossipCluster): number {
+export function measureJoinMs(cluster: GossipCluster): number {
   const others = cluster.running;
   const joiner = cluster.start();
   return cluster.timeUntil((host) => {
@@ -96,7 +96,7 @@ export function joinMs(cluster: GossipCluster): number {
 }
 
 /** Returns the time until every agent lists all the others as live. */
-export function convergenceMs(cluster: GossipCluster): number {
+export function measureConvergenceMs(cluster: GossipCluster): number {
   return cluster.timeUntil(({ list }) => list.liveCount === cluster.hosts.length - 1);
 }
 
@@ -115,11 +115,11 @@ export interface PartitionFigures {
  * Cuts off the last `count` hosts, and repairs the network ten seconds after everyone has noticed.
  * All hosts must be running.
  */
-export function partition(cluster: GossipCluster, count: number): PartitionFigures {
+export function measurePartition(cluster: GossipCluster, count: number): PartitionFigures {
   const { network, hosts, suspicions } = cluster;
   const mainSideCount = hosts.length - count;
   const areApart = (a: number, b: number): boolean => a < mainSideCount !== b < mainSideCount;
-  const before = suspicions.length;
+  const earlierSuspicionCount = suspicions.length;
   network.lossOf = (from, to) => (areApart(from, to) ? 1 : 0);
   network.sentBytes = 0;
   const splitMs = cluster.timeUntil(
@@ -130,7 +130,9 @@ export function partition(cluster: GossipCluster, count: number): PartitionFigur
   cluster.run(10_000);
   network.lossOf = () => 0;
   const healMs = cluster.timeUntil(({ suspects }) => suspects.size === 0);
-  const falseCount = suspicions.slice(before).filter(({ by, of }) => !areApart(by, of)).length;
+  const falseCount = suspicions
+    .slice(earlierSuspicionCount)
+    .filter(({ by, of }) => !areApart(by, of)).length;
   return { splitMs, healMs, bytes, falseCount };
 }
 

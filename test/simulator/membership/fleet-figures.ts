@@ -48,11 +48,11 @@ export function observeUntil(
     peakSent: 0,
   };
   // Checking every host is slow, so each poll starts with the host that failed the last poll.
-  let next = 0;
+  let nextIndex = 0;
   const holdsForAll = (): boolean => {
     for (let i = 0; i < running.length; i++) {
-      if (!condition(running[next]!)) return false;
-      next = (next + 1) % running.length;
+      if (!condition(running[nextIndex]!)) return false;
+      nextIndex = (nextIndex + 1) % running.length;
     }
     return true;
   };
@@ -88,15 +88,15 @@ export function split(
   count: number,
   fault: 'cut' | 'deaf' | 'mute' = 'cut',
 ): Observation {
-  const [few, many] = [cluster.hosts.slice(0, count), cluster.hosts.slice(count)];
+  const [firstHosts, otherHosts] = [cluster.hosts.slice(0, count), cluster.hosts.slice(count)];
   cluster.network.lossOf = (from, to) => {
     if (from < count === to < count) return 0;
     return Number(fault !== (from < count ? 'deaf' : 'mute'));
   };
   return observeUntil(cluster, (host) =>
     host.number < count
-      ? host.side === 'minority' && suspectsOnly(host, many)
-      : suspectsOnly(host, few),
+      ? host.side === 'minority' && suspectsOnly(host, otherHosts)
+      : suspectsOnly(host, firstHosts),
   );
 }
 
@@ -148,7 +148,7 @@ export function wakeSmallHost(
 /** Gives the first three hosts long round trips, and lets the cluster adapt for 30 seconds. */
 export function moveThreeFarAway(cluster: GossipCluster): void {
   for (const [number, ms] of [300, 600, 1500].entries()) {
-    cluster.network.distancesMs.set(number, ms);
+    cluster.network.extraRoundTripsMs.set(number, ms);
   }
   cluster.run(30_000);
 }

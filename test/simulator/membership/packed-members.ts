@@ -213,7 +213,7 @@ export class PackedMembers {
     if (flags & IS_DIRECT) member.source = info.address;
     if (flags & HAS_ROUND_TRIPS) member.roundTrips = this.#roundTrips.get(number)!;
     if (flags & (ANSWERS_DIRECTLY | NO_DIRECT_ANSWER | IS_SUSPECT)) {
-      member.probe = probeRecord(flags, rows[row + SUSPECT_SINCE]!);
+      member.probe = unpackProbeRecord(flags, rows[row + SUSPECT_SINCE]!);
     }
     if (member.isLive) member.checksum = checksumOf(incarnation, member.values.version);
     return member;
@@ -243,7 +243,7 @@ function fitsInRow({ probe, isReplaced, counter, load }: Member): boolean {
 }
 
 /** Rebuilds a member's probe record from its row. */
-function probeRecord(flags: number, suspectSince: number): ProbeRecord {
+function unpackProbeRecord(flags: number, suspectSince: number): ProbeRecord {
   const answersDirectly =
     flags & (ANSWERS_DIRECTLY | NO_DIRECT_ANSWER) ? (flags & ANSWERS_DIRECTLY) !== 0 : null;
   if (!(flags & IS_SUSPECT)) return { ...NOT_PROBED, answersDirectly };

@@ -51,8 +51,8 @@ export class Roster {
   }
 
   numberByKey(key: number): number | undefined {
-    const entry = this.#slots[this.#slotOf(key)]!;
-    return entry === 0 ? undefined : entry - 1;
+    const numberPlusOne = this.#slots[this.#slotOf(key)]!;
+    return numberPlusOne === 0 ? undefined : numberPlusOne - 1;
   }
 
   /** Returns the slot that holds this key, or else the empty slot where it belongs. */

@@ -33,23 +33,23 @@ export const bootstrap: Scene = {
 
     // Pick the hosts that lose their disks at 140 s. They may leave or be cut off first. We pick
     // fewer than half of the voters, so that the cluster keeps its majority.
-    const lost = range(0, 1 + random.below(Math.ceil(Math.min(7, sim.nodes) / 2) - 1));
+    const wiped = range(0, 1 + random.below(Math.ceil(Math.min(7, sim.nodes) / 2) - 1));
     const outage = (['crash', 'leave', 'cut'] as const)[random.below(3)]!;
     if (outage === 'leave') {
-      for (const index of lost) sim.command(100_000 + index * 8000, index, { kind: 'leave' });
+      for (const index of wiped) sim.command(100_000 + index * 8000, index, { kind: 'leave' });
     }
     if (outage === 'cut') {
       sim.injectFault(130_000, 200_000, {
         kind: 'partition',
-        side: lost,
-        otherSide: range(lost.length, sim.nodes),
+        side: wiped,
+        otherSide: range(wiped.length, sim.nodes),
       });
     }
     // If all the seeds are wiped and can't reach the old cluster, they bootstrap a new one.
-    if (outage === 'cut' && lost.length === seeds.length) {
+    if (outage === 'cut' && wiped.length === seeds.length) {
       world.brokenAssumption = 'one-key-one-cluster';
     }
-    replaceDisks(sim, 140_000, lost);
+    replaceDisks(sim, 140_000, wiped);
     expectOneCluster(sim, sim.untilMs - 1);
   },
 };
@@ -218,7 +218,7 @@ export const drill: Scene = {
       copy.disk.restore(original.disk.durable!);
       copy.launch = { ...original.launch };
       for (const host of [original, copy]) {
-        host.isCopy = true;
+        host.hasCopiedState = true;
         host.mayHaveNameClash = true;
       }
       copy.start();
@@ -256,15 +256,15 @@ export const failoverDelayClusters: Scene = {
   nodes: 4,
   untilMs: 150_000,
   play(sim) {
-    const recovered = 0;
+    const recoveredHost = 0;
     const member = 3;
     const returnAtMs = 80_000;
     sim.world.brokenAssumption = 'recover-is-told-the-truth';
     sim.startExistingCluster(3, (index) => ({ hasVoterRole: index !== member }));
     for (const host of sim.world.hosts) host.restartsAfterCleanExit = true;
     for (const index of range(1, 4)) switchOff(sim, 10_000, 50_000, sim.host(index));
-    runRecover(sim, 30_000, sim.host(recovered));
-    switchOff(sim, 45_000, returnAtMs, sim.host(recovered));
+    runRecover(sim, 30_000, sim.host(recoveredHost));
+    switchOff(sim, 45_000, returnAtMs, sim.host(recoveredHost));
     sim.injectFault(70_000, 70_000, { kind: 'failover-delay', host: 1, ms: 40_000, forMs: null });
     // Isolates a host four seconds after the recovered host starts. That is just before the
     // recovered cluster has a majority again, which takes T_fail (4.5 s).
@@ -290,13 +290,13 @@ export const failoverDelayClusters: Scene = {
             .filter((host) => host.isQuorate)
             .map(({ process }) => process?.node.clusterId),
         );
-        const isQuorate = sim.host(member).isQuorate;
-        return clusters.size < 2 && isQuorate === isolatedHosts.includes(member)
+        const isMemberQuorate = sim.host(member).isQuorate;
+        return clusters.size < 2 && isMemberQuorate === isolatedHosts.includes(member)
           ? null
-          : `${clusters.size} clusters run, the member: ${isQuorate}`;
+          : `${clusters.size} clusters run, the member: ${isMemberQuorate}`;
       },
     );
-    sim.expectQuorate(sim.untilMs - 1, [recovered]);
+    sim.expectQuorate(sim.untilMs - 1, [recoveredHost]);
   },
 };
 

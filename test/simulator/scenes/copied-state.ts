@@ -66,7 +66,7 @@ function startClusterWithSpare(sim: Simulation, name: string): Host {
 function expectOneToExit(sim: Simulation): void {
   sim.expect(60_000, 'one of the two has exited', () => {
     const runningCount = sim.world.hosts.filter(
-      (host) => host.isCopy && host.process !== null,
+      (host) => host.hasCopiedState && host.process !== null,
     ).length;
     return runningCount === 1 ? null : `${runningCount} of them are running`;
   });
@@ -78,8 +78,8 @@ function expectOneToExit(sim: Simulation): void {
  */
 function startCopy(original: Host, copy: Host, disk = original.disk.durable): void {
   copy.disk.restore(disk!);
-  original.isCopy = true;
-  copy.isCopy = true;
+  original.hasCopiedState = true;
+  copy.hasCopiedState = true;
   copy.launch = { ...original.launch };
   copy.losePower();
   copy.start();
@@ -125,7 +125,7 @@ export const copyVotes: Scene = {
   },
 };
 
-export const copySucceeds: Scene = {
+export const copyTakesOver: Scene = {
   name: 'copy-succeeds',
   story:
     "a voter's copy takes over when the original stops; a member that relied on the original's " +
@@ -230,7 +230,7 @@ export const onlyVoterRestored: Scene = {
       sim.host(1).requestLock({ lock: 'web' });
       sim.at(15_000, () => {
         voter.losePower();
-        voter.isCopy = true;
+        voter.hasCopiedState = true;
         voter.disk.restore(snapshot);
       });
     });

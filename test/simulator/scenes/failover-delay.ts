@@ -9,7 +9,7 @@ import { range, type Simulation } from './simulation.ts';
 /** The delays to draw from. Zero is listed twice, so that it is drawn more often. */
 const FAILOVER_DELAYS_MS = [0, 0, 1500, 6000, 20_000];
 /** The longest gap between two changes of the delay. Long scenes scale it up. */
-const CHANGE_GAP_MS = 8000;
+const CHANGE_GAP_MS_MAX = 8000;
 
 /**
  * Returns a variant of the scene in which operators keep changing the failover delay at random.
@@ -29,16 +29,16 @@ export function withRandomFailoverDelay(scene: Scene): Scene {
       const longestMs = FAILOVER_DELAYS_MS[2 + random.below(3)]!;
       world.randomFailoverDelayMs = longestMs;
       scene.play(sim);
-      const gapMsMax = Math.max(CHANGE_GAP_MS, untilMs / 40);
+      const scaledGapMsMax = Math.max(CHANGE_GAP_MS_MAX, untilMs / 40);
       for (
         let atMs = random.between(1500, 4000);
         atMs < (scene.failoverDelayUntilMs ?? 0.6 * untilMs);
-        atMs += random.between(0, gapMsMax)
+        atMs += random.between(0, scaledGapMsMax)
       ) {
         const ms = random.chance(0.5)
           ? longestMs
           : Math.min(longestMs, FAILOVER_DELAYS_MS[random.below(FAILOVER_DELAYS_MS.length)]!);
-        const forMs = random.chance(0.3) ? Math.round(random.between(1000, gapMsMax)) : null;
+        const forMs = random.chance(0.3) ? Math.round(random.between(1000, scaledGapMsMax)) : null;
         sim.injectFault(atMs, atMs, {
           kind: 'failover-delay',
           host: random.below(world.hosts.length),

@@ -45,16 +45,16 @@ export const firstStart: Scene = {
     for (const host of sim.world.hosts) {
       host.requestLock({ lock: 'web' });
       if (sim.random.chance(0.1)) faults.slowDownDisk(host.index);
-      onProgress(host, () => faults.maybeTriggerFault(host));
+      watchProgress(host, () => faults.maybeTriggerFault(host));
     }
 
     sim.expect(sim.untilMs - 1, 'every live host is quorate, in one cluster', () => {
       const live = sim.world.hosts.filter(({ index }) => index !== faults.deadHost);
       const clusters = new Set(live.map(({ process }) => process?.node.clusterId));
-      const waiting = live.filter((host) => !host.isQuorate).map(({ name }) => name);
-      return clusters.size === 1 && waiting.length === 0
+      const notQuorate = live.filter((host) => !host.isQuorate).map(({ name }) => name);
+      return clusters.size === 1 && notQuorate.length === 0
         ? null
-        : `${clusters.size} clusters, not quorate: ${waiting.join()}`;
+        : `${clusters.size} clusters, not quorate: ${notQuorate.join()}`;
     });
   },
 };
@@ -139,15 +139,15 @@ function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[
     sim.at(startMs + 1, () => host.start());
   }
 
-  const voters = range(0, nodes).filter((index) => index !== nonVoter);
+  const possibleVoters = range(0, nodes).filter((index) => index !== nonVoter);
   const votingSeeds = seeds.filter((index) => index !== nonVoter);
   // A cluster needs three founders and more than half of the voting seeds (R11).
-  if (voters.length === 3) return [];
-  return voters.filter((index) => votingSeeds.length >= 3 || !seeds.includes(index));
+  if (possibleVoters.length === 3) return [];
+  return possibleVoters.filter((index) => votingSeeds.length >= 3 || !seeds.includes(index));
 }
 
 /** Calls `callback` after each disk write that changes the result of `progressOf` for a voter. */
-function onProgress(host: Host, callback: () => void): void {
+function watchProgress(host: Host, callback: () => void): void {
   let lastProgress = '';
   host.disk.onWrite = (phase) => {
     const progress = phase === 'after' ? progressOf(host.disk.durable!) : null;

@@ -159,19 +159,19 @@ export const changingEars: Scene = {
       sim.beginFault({ kind: 'one-way', from: [2], to: [to] });
     sim.startExistingCluster(3);
     sim.at(BEGIN_AT_MS, () => {
-      const healFirst = muteToward(0);
+      const unmuteTowardN1 = muteToward(0);
       // Once n3 has been silent to n1 for over T_fail (4.5 s), mute it toward n2 too.
       const fromMs = BEGIN_AT_MS + 4700 + sim.random.between(0, 1000);
       sim.at(fromMs, () => {
-        const healSecond = muteToward(1);
+        const unmuteTowardN2 = muteToward(1);
         // Let n1 hear n3 again once n1 has accepted the end of n3's session. We wait for 2.5 s at
         // most, because n3's lease would run out if nobody heard it for longer.
         sim.when(
           fromMs,
           () => hasAcceptedEnd(sim, 0, 2) || sim.world.nowMs > fromMs + 2500,
-          healFirst,
+          unmuteTowardN1,
         );
-        sim.at(40_000, healSecond);
+        sim.at(40_000, unmuteTowardN2);
       });
     });
     sim.expectRecovery(40_000, RECOVERY_TIMEOUT_MS);
@@ -201,12 +201,14 @@ export const endingAndDeaf: Scene = {
       sim.beginFault({ kind: 'one-way', from: voters, to: [member] });
       const unmute = sim.beginFault({ kind: 'one-way', from: [member], to: voters });
       const havePromised = (): boolean => voters.every((voter) => sim.promisedBy(voter) !== null);
-      sim.when(sim.world.nowMs + sim.world.timings.leaseMs, havePromised, () => interrupt(unmute));
+      sim.when(sim.world.nowMs + sim.world.timings.leaseMs, havePromised, () =>
+        acceptOnProposerOnly(unmute),
+      );
     };
 
     // Lets only the proposer accept the end of the session. The other voter hears the member again
     // before it is asked to accept.
-    const interrupt = (unmute: () => void): void => {
+    const acceptOnProposerOnly = (unmute: () => void): void => {
       const { nowMs } = sim.world;
       const proposer = sim.promisedBy(0)?.id === sim.host(0).identity.id ? 0 : 1;
       const other = 1 - proposer;
@@ -245,15 +247,15 @@ export const endingAndHeard: Scene = {
       const findAcceptor = (): number | undefined =>
         [0, 1].find((voter) => hasAcceptedEnd(sim, voter, 3));
       const splitVoters = (): void => {
-        const first = findAcceptor()!;
+        const acceptor = findAcceptor()!;
         const { nowMs } = sim.world;
         sim.injectFault(nowMs, nowMs + 1000, {
           kind: 'partition',
-          side: [first],
-          otherSide: [1 - first],
+          side: [acceptor],
+          otherSide: [1 - acceptor],
         });
         heal();
-        sim.command(nowMs + 1100, first, { kind: 'use-key', keyId: 1 });
+        sim.command(nowMs + 1100, acceptor, { kind: 'use-key', keyId: 1 });
       };
       sim.when(fromMs, () => findAcceptor() !== undefined, splitVoters);
     });

@@ -16,16 +16,20 @@ export const longPartition: Scene = {
   profile: 'wan',
   play(sim) {
     const majoritySize = (sim.nodes >> 1) + 1;
-    const side = range(0, majoritySize);
-    const otherSide = range(majoritySize, sim.nodes);
+    const majority = range(0, majoritySize);
+    const minority = range(majoritySize, sim.nodes);
     const healMs = PARTITION_AT_MS + 25 * HOUR_MS;
     sim.startExistingCluster(sim.nodes);
     sim.expectAllJoined(PARTITION_AT_MS - 1);
-    sim.injectFault(PARTITION_AT_MS, healMs, { kind: 'partition', side, otherSide });
-    sim.expectMemberState(PARTITION_AT_MS + sim.verdictMs, side, otherSide, 'failed');
+    sim.injectFault(PARTITION_AT_MS, healMs, {
+      kind: 'partition',
+      side: majority,
+      otherSide: minority,
+    });
+    sim.expectMemberState(PARTITION_AT_MS + sim.verdictMs, majority, minority, 'failed');
     // The minority can't declare anybody failed, and only suspects the others. We allow it more
     // time, because it has to lose its lease first.
-    sim.expectMemberState(PARTITION_AT_MS + 2 * sim.verdictMs, otherSide, side, 'suspect');
+    sim.expectMemberState(PARTITION_AT_MS + 2 * sim.verdictMs, minority, majority, 'suspect');
     sim.expectConvergence(healMs);
   },
 };

@@ -29,9 +29,9 @@ export const longerProfile: Scene = {
     const { random, world, nodes } = sim;
     sim.startExistingCluster(nodes < 5 ? 3 : 5);
     world.links.capture(256, 7);
-    const names = world.hosts.map(({ name }) => name);
+    const hostNames = world.hosts.map(({ name }) => name);
     for (const host of world.hosts) {
-      host.requestLock({ lock: 'web' }).scheduleRandomActions(random, HEALED_AT_MS, names);
+      host.requestLock({ lock: 'web' }).scheduleRandomActions(random, HEALED_AT_MS, hostNames);
     }
 
     const operator = random.below(nodes);

@@ -51,10 +51,13 @@ export const neighbors: Scene = {
     const variant = VARIANTS[sim.seed % VARIANTS.length]!;
     world.brokenAssumption = 'one-key-one-cluster';
     // Pick the size of the first cluster. Each cluster has at least one member besides its voters.
-    const firstSize = [VOTER_COUNT + 1, sim.nodes >> 1, sim.nodes - VOTER_COUNT - 1][
+    const firstClusterSize = [VOTER_COUNT + 1, sim.nodes >> 1, sim.nodes - VOTER_COUNT - 1][
       random.below(3)
     ]!;
-    const [firstCluster, secondCluster] = [range(0, firstSize), range(firstSize, sim.nodes)];
+    const [firstCluster, secondCluster] = [
+      range(0, firstClusterSize),
+      range(firstClusterSize, sim.nodes),
+    ];
     createClusters(sim, firstCluster, secondCluster, variant);
     sim.startHosts(1000);
     for (const host of world.hosts) host.requestLock({ lock: 'web' });
@@ -63,14 +66,14 @@ export const neighbors: Scene = {
       ? [firstCluster, secondCluster]
       : [secondCluster, firstCluster];
     reuseAddress(sim, sim.host(clusterOfDead[VOTER_COUNT]!), sim.host(clusterOfHeir[VOTER_COUNT]!));
-    const living = sim.hostsExcept(clusterOfDead[VOTER_COUNT]!);
+    const livingHosts = sim.hostsExcept(clusterOfDead[VOTER_COUNT]!);
     const partition: FaultAction = {
       kind: 'partition',
       side: firstCluster,
       otherSide: secondCluster,
     };
     const switchesToWan = variant !== 'established' && sim.seed % 3 === 0;
-    if (switchesToWan) changeToWan(sim, [firstCluster[0]!, secondCluster[0]!]);
+    if (switchesToWan) switchToWan(sim, [firstCluster[0]!, secondCluster[0]!]);
     const meetMs = switchesToWan ? MEET_WAN_AT_MS : MEET_AT_MS;
     sim.injectFault(0, meetMs, partition);
     if (random.chance(0.5)) {
@@ -79,7 +82,7 @@ export const neighbors: Scene = {
       }
     }
     // Spare the heir, because without it the clusters would have no way to find each other.
-    const faultTargets = living.filter((index) => index !== clusterOfHeir[VOTER_COUNT]);
+    const faultTargets = livingHosts.filter((index) => index !== clusterOfHeir[VOTER_COUNT]);
     for (let faultsLeft = random.below(6); faultsLeft > 0; faultsLeft--) {
       const startMs = random.between(meetMs, HEALED_AT_MS);
       sim.injectFault(startMs, random.between(startMs, HEALED_AT_MS), drawFault(sim, faultTargets));
@@ -87,12 +90,12 @@ export const neighbors: Scene = {
     if (variant === 'established') {
       // Both clusters lose power, and restart with a partition between them. The one that stood
       // down must remember that it did.
-      for (const host of living) {
+      for (const host of livingHosts) {
         sim.injectFault(POWER_LOSS_AT_MS, POWER_LOSS_AT_MS + 500, { kind: 'power-loss', host });
       }
       sim.injectFault(POWER_LOSS_AT_MS, sim.untilMs, partition);
     }
-    expectOutcome(sim, living, variant);
+    expectOutcome(sim, livingHosts, variant);
   },
 };
 
@@ -135,7 +138,7 @@ function createClusters(
  * agent uses its own profile to wait for the other cluster's work to stop, so with a shorter
  * profile, it might start that work too early.
  */
-function changeToWan(sim: Simulation, hosts: readonly number[]): void {
+function switchToWan(sim: Simulation, hosts: readonly number[]): void {
   for (const host of hosts) {
     sim.command(sim.random.between(ADDRESS_REUSED_AT_MS, MEET_AT_MS), host, {
       kind: 'profile',
@@ -149,13 +152,13 @@ function changeToWan(sim: Simulation, hosts: readonly number[]): void {
  * Requires each living host to end up in the right cluster, and to be quorate unless that cluster
  * has to stand down.
  */
-function expectOutcome(sim: Simulation, living: readonly number[], variant: Variant): void {
+function expectOutcome(sim: Simulation, livingHosts: readonly number[], variant: Variant): void {
   const clusterOf = (index: number) => sim.host(index).disk.durable?.clusterId;
   const originalIds = range(0, sim.nodes).map(clusterOf);
   // Cluster ids sort by creation time, but a young cluster always counts as newer than an
   // established one.
   const olderId = variant === 'one-young' ? originalIds[0] : originalIds.toSorted()[0];
-  for (const index of living) {
+  for (const index of livingHosts) {
     const expectedId =
       variant === 'both-young' || variant === 'one-young' ? olderId : originalIds[index];
     const shouldWork = expectedId === olderId || variant === 'other-name';

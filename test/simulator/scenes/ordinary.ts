@@ -63,7 +63,7 @@ export const ordinary: Scene = {
       'a command runs under the lock, unless most voters have lost their disks',
       () => {
         const isRunning = world.hosts.some(({ children }) =>
-          children.some(({ place }) => place?.lock === 'web'),
+          children.some(({ heldLock }) => heldLock?.lock === 'web'),
         );
         return isRunning || isMajorityLost(world.hosts.map(({ disk }) => disk));
       },
@@ -94,9 +94,9 @@ class RandomEvents {
     } else if (draw < 4) {
       this.#restart(atMs, [host]);
     } else if (draw < 5) {
-      this.#split(atMs, [host], this.#sim.hostsExcept(host));
+      this.#partition(atMs, [host], this.#sim.hostsExcept(host));
     } else if (draw < 7) {
-      this.#split(atMs, group, outsideGroup);
+      this.#partition(atMs, group, outsideGroup);
     } else if (draw < 8) {
       this.#delayPackets(atMs, group);
     } else if (draw < 9) {
@@ -104,7 +104,7 @@ class RandomEvents {
     } else if (draw < 10) {
       this.#replaceDisk(atMs, host);
     } else {
-      this.#changeVoters(atMs, host);
+      this.#changeMembership(atMs, host);
     }
   }
 
@@ -130,13 +130,13 @@ class RandomEvents {
   #restart(atMs: number, hosts: readonly number[]): void {
     const { random } = this.#sim;
     const outage = (['stop', 'crash', 'power-loss'] as const)[random.below(3)]!;
-    const downMs = outage === 'stop' ? atMs + SHUTDOWN_TIMEOUT_MS : atMs;
+    const crashAtMs = outage === 'stop' ? atMs + SHUTDOWN_TIMEOUT_MS : atMs;
     for (const host of hosts) {
-      const backMs = this.#drawEndMs(downMs);
-      if (outage !== 'crash') this.#sim.injectFault(atMs, backMs, { kind: outage, host });
+      const restartAtMs = this.#drawEndMs(crashAtMs);
+      if (outage !== 'crash') this.#sim.injectFault(atMs, restartAtMs, { kind: outage, host });
       // Every outage includes a crash. It kills an agent that is slow to stop, and it may change
       // the host's address or name.
-      this.#sim.injectFault(downMs, backMs, {
+      this.#sim.injectFault(crashAtMs, restartAtMs, {
         kind: 'crash',
         host,
         isMoved: random.chance(0.2),
@@ -145,7 +145,7 @@ class RandomEvents {
     }
   }
 
-  #split(atMs: number, side: readonly number[], otherSide: readonly number[]): void {
+  #partition(atMs: number, side: readonly number[], otherSide: readonly number[]): void {
     if (otherSide.length === 0) return;
     const isOneWay = this.#sim.random.chance(0.3);
     this.#inject(
@@ -180,7 +180,7 @@ class RandomEvents {
   /**
    * Has the host leave, or sends its agent a request to add or remove a voter or forget a member.
    */
-  #changeVoters(atMs: number, host: number): void {
+  #changeMembership(atMs: number, host: number): void {
     const { random, nodes } = this.#sim;
     const request = (['remove', 'remove', 'add', 'forget', 'leave'] as const)[random.below(5)]!;
     if (request === 'leave') {

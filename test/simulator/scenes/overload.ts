@@ -39,9 +39,11 @@ export const overload: Scene = {
       world.hosts.slice(voterCount, initialCount),
     );
 
-    const joinMs = random.between(FAULTS_FROM_MS, HEALED_AT_MS - 500);
+    const joinAtMs = random.between(FAULTS_FROM_MS, HEALED_AT_MS - 500);
     for (const host of world.hosts) {
-      sim.at((host.index < initialCount ? 0 : joinMs) + random.between(0, 500), () => host.start());
+      sim.at((host.index < initialCount ? 0 : joinAtMs) + random.between(0, 500), () =>
+        host.start(),
+      );
     }
 
     // Each second, a voter exchanges two datagrams with every host, and two more with every voter.
@@ -63,9 +65,9 @@ export const overload: Scene = {
     }
     // Allow extra time for a voter to read and answer the backlog in its socket. Until then, it
     // only sees old packets.
-    const drainMs = (2 * FULL_SOCKET_DATAGRAMS * datagramMs) / (1 - CALM_LOAD.max);
-    sim.extraMs = drainMs;
-    sim.expectFullRecovery(HEALED_AT_MS, RECOVERY_TIMEOUT_MS + drainMs, sim.untilMs + drainMs);
+    const backlogMs = (2 * FULL_SOCKET_DATAGRAMS * datagramMs) / (1 - CALM_LOAD.max);
+    sim.extraMs = backlogMs;
+    sim.expectFullRecovery(HEALED_AT_MS, RECOVERY_TIMEOUT_MS + backlogMs, sim.untilMs + backlogMs);
   },
 };
 

@@ -51,7 +51,7 @@ export const programs: Scene = {
     const startMs = random.between(FAULTS_FROM_MS, HEALED_AT_MS - 10_000);
     const kind = random.chance(0.5) ? 'crash' : 'pause';
     sim.at(startMs, () =>
-      sim.injectFault(startMs, startMs + 10_000, { kind, host: kept.lastHost }),
+      sim.injectFault(startMs, startMs + 10_000, { kind, host: kept.lastWorkingHost }),
     );
 
     sim.expectRecovery(HEALED_AT_MS, RECOVERY_TIMEOUT_MS);
@@ -65,7 +65,7 @@ export const programs: Scene = {
 class WatchedLock {
   readonly name: string;
   /** The index of the host that last worked under the lock. */
-  lastHost = 0;
+  lastWorkingHost = 0;
   readonly #sim: Simulation;
   #newestToken = 0;
   #workedAtMs = 0;
@@ -95,7 +95,7 @@ class WatchedLock {
         if (token < this.#newestToken) fail(`works on although ${this.name} has a newer holder`);
         this.#newestToken = token;
         this.#workedAtMs = world.nowMs;
-        this.lastHost = host.index;
+        this.lastWorkingHost = host.index;
       },
       onInterrupted: (reason) => {
         if (world.nowMs > HEALED_AT_MS + RECOVERY_TIMEOUT_MS) {

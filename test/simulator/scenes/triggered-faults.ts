@@ -53,10 +53,10 @@ export const unknownSession: Scene = {
       };
       // A Paxos decision is under way once a majority has promised. If none begins in time, we go
       // on anyway.
-      const isDeciding = (): boolean =>
+      const shouldInterrupt = (): boolean =>
         2 * voters.filter(hasPromised).length > voters.length || world.nowMs > failAtMs + 1500;
       sim.at(failAtMs - 1000, () =>
-        asSoonAs(isDeciding, () => interruptDecision(endDeafness, releasePackets)),
+        asSoonAs(shouldInterrupt, () => interruptDecision(endDeafness, releasePackets)),
       );
     };
 

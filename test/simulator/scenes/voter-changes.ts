@@ -67,9 +67,9 @@ export const slowDisk: Scene = {
   play(sim) {
     const { world } = sim;
     sim.startExistingCluster(3, (index) => (index === 5 ? { hasVoterRole: false } : {}));
-    const slow = sim.host(5);
+    const slowHost = sim.host(5);
     sim.at(5000, () => {
-      slow.disk.interceptWrite = (makeDurable, report) => {
+      slowHost.disk.interceptWrite = (makeDurable, report) => {
         world.scheduler.schedule(3500, () => {
           makeDurable();
           report();
@@ -81,7 +81,7 @@ export const slowDisk: Scene = {
     sim.expectTrue(
       59_000,
       'n4 and n5 vote',
-      () => slow.process?.node.clusterState?.voters.length === 5,
+      () => slowHost.process?.node.clusterState?.voters.length === 5,
     );
   },
 };

@@ -33,7 +33,7 @@ export class EncryptedCluster extends SimulatedCluster {
   /** How many packets failed to decrypt or were rejected as replays. */
   refusedCount = 0;
   /** How many packets were decrypted and passed on to an agent. */
-  openedCount = 0;
+  decryptedCount = 0;
   /** Each address's receiver for encrypted packets, and the cipher that decrypts them. */
   readonly #endpoints = new Map<
     Address,
@@ -63,30 +63,30 @@ export class EncryptedCluster extends SimulatedCluster {
   }
 
   /** Puts encryption between an agent and its socket, and captures packets on both sides of it. */
-  protected override wrapSocket(at: Address, inner: Transport): Transport {
+  protected override wrapSocket(ownAddress: Address, inner: Transport): Transport {
     const cipher = this.#newCipher();
-    const tapped = this.#withCapture(inner, at, this.encrypted, (receiver) => {
-      this.#endpoints.set(at, { receiver, cipher });
+    const capturingSocket = this.#withCapture(inner, ownAddress, this.encrypted, (receiver) => {
+      this.#endpoints.set(ownAddress, { receiver, cipher });
       return receiver;
     });
-    const outer = new EncryptedTransport(tapped, {
+    const encryptingSocket = new EncryptedTransport(capturingSocket, {
       cipher,
-      keyring: () => this.#keyrings.get(at) ?? KEYRING,
+      keyring: () => this.#keyrings.get(ownAddress) ?? KEYRING,
       nowMs: () => this.scheduler.nowMs,
       onUnopened: () => {
         this.refusedCount += 1;
       },
       onRefusal: () => {},
     });
-    return this.#withCapture(outer, at, this.plain, (receiver) => ({
+    return this.#withCapture(encryptingSocket, ownAddress, this.plain, (receiver) => ({
       datagram: (from, bytes) => {
-        this.openedCount += 1;
+        this.decryptedCount += 1;
         receiver.datagram(from, bytes);
       },
       request: (from, bytes, answer) => {
-        this.openedCount += 1;
+        this.decryptedCount += 1;
         receiver.request(from, bytes, (response) => {
-          this.#capture(this.plain, { use: 'question', bytes: response, from: at });
+          this.#capture(this.plain, { use: 'question', bytes: response, from: ownAddress });
           answer(response);
         });
       },
@@ -123,11 +123,11 @@ export class EncryptedCluster extends SimulatedCluster {
   deliver(
     { address }: SimulatedAgent,
     { use, bytes, from = UNKNOWN_SENDER }: Packet,
-    answered: (answer: Uint8Array) => void = () => {},
+    onAnswer: (answer: Uint8Array) => void = () => {},
   ): void {
     const { receiver } = this.#endpoints.get(address)!;
     if (use === 'datagram') receiver.datagram(from, bytes);
-    else receiver.request(from, bytes, answered);
+    else receiver.request(from, bytes, onAnswer);
   }
 
   /** Encrypts a packet with the original shared key, as a member would, and delivers it. */
@@ -159,8 +159,13 @@ export function recordedBootstrap(hasVoterRole: (ordinal: number) => boolean = (
   const cluster = new EncryptedCluster();
   cluster.isCapturing = true;
   const seeds = seedAddresses(3);
-  const start = (i: number): SimulatedAgent =>
-    cluster.addAgent({ name: `n${i}`, cluster: null, seeds, hasVoterRole: hasVoterRole(i) });
+  const start = (ordinal: number): SimulatedAgent =>
+    cluster.addAgent({
+      name: `n${ordinal}`,
+      cluster: null,
+      seeds,
+      hasVoterRole: hasVoterRole(ordinal),
+    });
   const founders = [1, 2, 3].map(start);
   passWithRestarts(cluster, founders, 40_000, { seeds });
   return { cluster, all: [...founders, ...[4, 5].map(start)] as Agents, seeds };

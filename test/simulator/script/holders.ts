@@ -47,16 +47,16 @@ export function watchHolders(cluster: SimulatedCluster): {
   readonly most: number;
   readonly twiceMs: number;
 } {
-  const seen = { most: 0, twiceMs: 0 };
+  const stats = { most: 0, twiceMs: 0 };
   let count = 0;
   let lastMs = cluster.scheduler.nowMs;
   cluster.afterEachJob = () => {
-    if (count > 1) seen.twiceMs += cluster.scheduler.nowMs - lastMs;
+    if (count > 1) stats.twiceMs += cluster.scheduler.nowMs - lastMs;
     count = cluster.agents.filter(holds('web')).length;
     lastMs = cluster.scheduler.nowMs;
-    seen.most = Math.max(seen.most, count);
+    stats.most = Math.max(stats.most, count);
   };
-  return seen;
+  return stats;
 }
 
 /**
@@ -69,7 +69,7 @@ export function passWithRestarts(
   ms: number,
   options: Partial<SimulatedAgentOptions> = {},
 ): void {
-  for (let passed = 0; passed < ms; passed += 100) {
+  for (let passedMs = 0; passedMs < ms; passedMs += 100) {
     cluster.pass(100);
     for (const [i, agent] of agents.entries()) {
       if (agent.exit === null || !['rejoin', 'recovered'].includes(agent.exit.reason)) continue;

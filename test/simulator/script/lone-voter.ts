@@ -74,10 +74,10 @@ export class LoneVoter {
    * Completes the pending write, if there is one. If `isStored` is false, the disk reports success
    * but loses the state, as if it ignored flushes.
    */
-  finishWrite(now: MonotonicMs = asMonotonic(0), isKept = true): void {
+  finishWrite(now: MonotonicMs = asMonotonic(0), isStored = true): void {
     const write = this.#pendingWrite;
     if (write === null) return;
-    if (isKept) this.#disk = write.state;
+    if (isStored) this.#disk = write.state;
     this.#pendingWrite = null;
     this.#writes.onPersisted(write.ticket, this.#newStep(now));
     this.#beginWrite();

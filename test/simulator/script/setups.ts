@@ -41,7 +41,7 @@ export function atRest(count: number, overrides: AgentOverrides = {}, ms = 20_00
   cluster.pass(ms);
   expect(all.map(quorate)).toStrictEqual(all.map(() => true));
   const leader = all.find(leads)!;
-  const others = all.filter((member) => member !== leader) as Agents;
+  const others = all.filter((agent) => agent !== leader) as Agents;
   return {
     cluster,
     all,
@@ -74,8 +74,8 @@ export function failedAt(
   agent: SimulatedAgent,
   sinceMs: number,
 ): number {
-  const lines = cluster.eventLog.filter(
+  const reports = cluster.eventLog.filter(
     ({ atMs, what }) => atMs >= sinceMs && what === `member-failed ${agent.node.name}`,
   );
-  return lines[0]?.atMs ?? Number.POSITIVE_INFINITY;
+  return reports[0]?.atMs ?? Number.POSITIVE_INFINITY;
 }

@@ -5,10 +5,10 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { PROFILES } from '../../../src/base/pure/timings.ts';
-import { readPage } from '../../support/markdown.ts';
-import { suitedRoundTripMs } from '../round-trips.ts';
+import { parsePage } from '../../support/markdown.ts';
+import { toleratedRoundTripMs } from '../round-trips.ts';
 
-const page = readPage(
+const page = parsePage(
   readFileSync(new URL('../../../src/manual/partitions.md', import.meta.url), 'utf8'),
 );
 
@@ -16,6 +16,6 @@ test.each(Object.values(PROFILES))(
   'the manual has the round trip that $profile suits',
   (timings) => {
     const [, documented] = page.rows('Profile').find(([name]) => name === timings.profile)!;
-    expect(documented).toBe(`${suitedRoundTripMs(timings)} ms`);
+    expect(documented).toBe(`${toleratedRoundTripMs(timings)} ms`);
   },
 );

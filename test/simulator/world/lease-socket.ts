@@ -56,8 +56,8 @@ export class LeaseSocket {
   /** Describes the work that starts under this lease, for the checkers. */
   childOf({ sessionNumber, token, slot }: GrantedLease): Child {
     const { scope, request } = this.#deps;
-    const place = request === null ? null : { lock: request.lock, slot: slot!, token: token! };
-    return { ...this.#agentIdentity!, scope, sessionNumber, place };
+    const heldLock = request === null ? null : { lock: request.lock, slot: slot!, token: token! };
+    return { ...this.#agentIdentity!, scope, sessionNumber, heldLock };
   }
 
   /** Does what the lease holder asks of its connection: renew the lease, or reconnect. */
@@ -71,7 +71,7 @@ export class LeaseSocket {
       this.#reconnect();
     } else if (effect.kind === 'wait' && effect.message.type === 'revoke') {
       // The lease was revoked before any work started, so we report the end and ask again.
-      this.#request((leases) => leases.recordEnd(effect.message.client));
+      this.#runInAgent((leases) => leases.recordEnd(effect.message.client));
       this.#reconnect();
     }
   }
@@ -82,7 +82,7 @@ export class LeaseSocket {
    * result even then.
    */
   renew(
-    client: string,
+    clientId: string,
     timeoutMs: number,
     after: Host['after'],
     onResult: (result: RenewalResult) => void,
@@ -96,8 +96,8 @@ export class LeaseSocket {
       onResult(result);
     };
     const cancelTimeout = after(timeoutMs, () => settle({ kind: 'silence', reason: 'timeout' }));
-    this.#request((leases) => {
-      const message = leases.renew(client);
+    this.#runInAgent((leases) => {
+      const message = leases.renew(clientId);
       after(this.#drawLatencyMs(), () => settle({ kind: 'answer', message, sentAt }));
     });
   }
@@ -111,14 +111,14 @@ export class LeaseSocket {
   close(): void {
     const stream = this.#stream;
     this.#stream = { connection: null };
-    this.#request(() => stream.connection?.onDisconnected());
+    this.#runInAgent(() => stream.connection?.onDisconnected());
   }
 
   /** Closes the stream, and tells the agent that the work has ended or will never start. */
   reportEnd(): void {
     const id = this.#clientId;
     this.close();
-    if (id !== null) this.#request((leases) => leases.recordEnd(id));
+    if (id !== null) this.#runInAgent((leases) => leases.recordEnd(id));
   }
 
   /** Drops the stream and our client id, and then connects as a new client. */
@@ -159,7 +159,7 @@ export class LeaseSocket {
       overrun,
       graceMs: request.graceMs ?? 0,
     };
-    this.#request((leases) => {
+    this.#runInAgent((leases) => {
       if (this.#stream !== stream) return;
       const resume = this.#clientId;
       stream.connection = leases.open({ scope, lock, process, reportsEnd: true, resume, send });
@@ -173,11 +173,11 @@ export class LeaseSocket {
   }
 
   /** Runs `job` in the agent after the socket's latency, unless the agent has exited by then. */
-  #request(work: (leases: LeaseRegistry) => void): void {
+  #runInAgent(job: (leases: LeaseRegistry) => void): void {
     const { host, world } = this.#deps;
     const { process } = host;
     world.scheduler.schedule(this.#drawLatencyMs(), () =>
-      process?.runOrQueue(() => work(process.leases)),
+      process?.runOrQueue(() => job(process.leases)),
     );
   }
 

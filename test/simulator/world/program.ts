@@ -37,7 +37,7 @@ const BLOCK_SHARE_MAX = 0.6;
 /** The part of T_stop that is reserved for the kill, as in library/locks/held-lock.ts. */
 const KILL_RESERVE_MS = 100;
 /** The longest pause between two attempts. */
-const RESTART_MS = 500;
+const RESTART_DELAY_MS_MAX = 500;
 /** The time between two rounds of a callback that doesn't compute. */
 const IDLE_ROUND_INTERVAL_MS = 100;
 /**
@@ -94,7 +94,7 @@ export class Program {
 
   #startSoon(): void {
     this.#attempt = null;
-    this.#deps.host.after(this.#deps.random.between(0, RESTART_MS), () => {
+    this.#deps.host.after(this.#deps.random.between(0, RESTART_DELAY_MS_MAX), () => {
       this.#attempt = new Attempt(this.#deps, this.#options, () => this.#startSoon());
     });
   }
@@ -120,7 +120,7 @@ class Attempt {
    */
   #isBetweenBursts = false;
   /** The length of a block that `blockSoon` has postponed, or 0. */
-  #nextBlockMs = 0;
+  #postponedBlockMs = 0;
   /**
    * Whether a program without a guard has broken assumption 1. This is true from the start of the
    * overlong block until the callback's next round.
@@ -137,7 +137,7 @@ class Attempt {
       period: null,
       process: 'simulated',
       overrun: options.overrun,
-      after: this.#after,
+      after: this.#setTimer,
       onInput: (input) => this.#step(input),
     });
   }
@@ -155,7 +155,7 @@ class Attempt {
   }
 
   blockSoon(ms: number): void {
-    if (this.#isBlocked) this.#nextBlockMs = Math.max(this.#nextBlockMs, ms);
+    if (this.#isBlocked) this.#postponedBlockMs = Math.max(this.#postponedBlockMs, ms);
     else this.#block(ms);
   }
 
@@ -174,15 +174,15 @@ class Attempt {
   }
 
   /** Sets a timer that fires even while the event loop is blocked. */
-  readonly #afterEvenIfBlocked = (ms: number, callback: () => void): (() => void) =>
+  readonly #setUnblockableTimer = (ms: number, callback: () => void): (() => void) =>
     this.#deps.host.after(ms, () => {
       if (!this.#isOver) callback();
     });
 
   /** Sets an ordinary timer, which has to wait while the event loop is blocked. */
-  readonly #after = (ms: number, callback: () => void): (() => void) => {
+  readonly #setTimer = (ms: number, callback: () => void): (() => void) => {
     let isCancelled = false;
-    const cancel = this.#afterEvenIfBlocked(ms, () =>
+    const cancel = this.#setUnblockableTimer(ms, () =>
       this.#runOrQueue(() => {
         if (!isCancelled) callback();
       }),
@@ -203,7 +203,7 @@ class Attempt {
     const isTooLong = this.#work !== null && ms > BLOCK_SHARE_MAX * this.#work.stopMs;
     if (isTooLong && this.#options.overrun === 'report') this.#hasBlockedTooLong = true;
     if (ms !== Number.POSITIVE_INFINITY) {
-      this.#afterEvenIfBlocked(ms, () => this.#unblock(this.#tick));
+      this.#setUnblockableTimer(ms, () => this.#unblock(this.#tick));
     }
   }
 
@@ -211,10 +211,10 @@ class Attempt {
    * Unblocks the event loop and runs one turn: `first`, then the queued jobs, and then the
    * callback's next round if one is due.
    */
-  #unblock(first: () => void): void {
+  #unblock(firstJob: () => void): void {
     this.#isBlocked = false;
     const jobs = this.#queuedJobs.splice(0);
-    for (const job of [first, ...jobs]) this.#runOrQueue(job);
+    for (const job of [firstJob, ...jobs]) this.#runOrQueue(job);
     if (this.#isBlocked || this.#isOver) return;
     if (this.#isBetweenBursts) this.#runRound();
     else this.#compute(0);
@@ -222,8 +222,8 @@ class Attempt {
 
   /** Blocks the event loop for `ms`, or for the postponed block's length if that is longer. */
   #compute(ms: number): void {
-    const blockMs = Math.max(ms, this.#nextBlockMs);
-    this.#nextBlockMs = 0;
+    const blockMs = Math.max(ms, this.#postponedBlockMs);
+    this.#postponedBlockMs = 0;
     if (blockMs > 0) this.#block(blockMs);
   }
 
@@ -239,11 +239,11 @@ class Attempt {
       return;
     }
     this.#hasBlockedTooLong = false;
-    this.#options.onWork(child.place!.token);
+    this.#options.onWork(child.heldLock!.token);
     const { burstMs } = this.#options;
     this.#compute(burstMs);
     this.#isBetweenBursts = burstMs > 0;
-    if (!this.#isBetweenBursts) this.#after(IDLE_ROUND_INTERVAL_MS, this.#runRound);
+    if (!this.#isBetweenBursts) this.#setTimer(IDLE_ROUND_INTERVAL_MS, this.#runRound);
   };
 
   /** Lets the lease holder check its deadline, and schedules the next check if one is needed. */
@@ -255,7 +255,7 @@ class Attempt {
 
   #armTick(): void {
     this.#cancelTick();
-    this.#cancelTick = this.#after(this.#holder.tickInMs(this.#now), this.#tick);
+    this.#cancelTick = this.#setTimer(this.#holder.tickInMs(this.#now), this.#tick);
   }
 
   #step(input: HolderInput): void {
@@ -270,7 +270,7 @@ class Attempt {
 
   #carryOut(effect: HolderEffect): void {
     if (effect.kind === 'start') {
-      this.#start(effect.lease);
+      this.#startCallback(effect.lease);
     } else if (effect.kind === 'wind-down' || effect.kind === 'lose') {
       this.#isAborted = true;
       if (effect.kind === 'lose') this.#options.onInterrupted(effect.reason);
@@ -279,7 +279,7 @@ class Attempt {
       // request times out.
       const { client, timeoutMs } = effect;
       this.#isBlocked = true;
-      this.#socket.renew(client, timeoutMs, this.#afterEvenIfBlocked, (result) =>
+      this.#socket.renew(client, timeoutMs, this.#setUnblockableTimer, (result) =>
         this.#unblock(() => {
           this.#step({ kind: 'confirmed', client, result });
           this.#armTick();
@@ -303,13 +303,13 @@ class Attempt {
     }
   }
 
-  #start(lease: LeaseHeldJson): void {
+  #startCallback(lease: LeaseHeldJson): void {
     const { host, world } = this.#deps;
     const child = this.#socket.childOf(lease);
     const untilMs = world.scheduler.nowMs + this.#options.workMs;
     this.#work = { child, stopMs: lease.stopMs, untilMs };
     world.childStarted(host, child);
-    this.#after(0, this.#runRound);
+    this.#setTimer(0, this.#runRound);
   }
 
   /** Sets the guard to kill the program shortly before the work must have stopped. */
@@ -317,7 +317,7 @@ class Attempt {
     this.#cancelGuard();
     const killInMs = this.#holder.stopInMs(this.#now) - KILL_RESERVE_MS;
     if (killInMs === Number.POSITIVE_INFINITY) return;
-    this.#cancelGuard = this.#afterEvenIfBlocked(Math.max(0, killInMs), () => {
+    this.#cancelGuard = this.#setUnblockableTimer(Math.max(0, killInMs), () => {
       this.#options.onInterrupted('its guard killed it');
       this.kill();
     });

@@ -8,7 +8,7 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import type { EventJson } from '../../../src/api-types.ts';
-import { sharedMsOf, sharedNowMs } from '../programs/shared-clock.ts';
+import { sharedNowMs, wallToSharedMs } from '../programs/shared-clock.ts';
 import type { AgentProcess } from './fleet.ts';
 
 const HOUR_MS = 3_600_000;
@@ -46,7 +46,7 @@ export async function watchEvents(
 
 function withTimestamps(host: string, event: EventJson): ReportedEvent {
   const receivedAtMs = sharedNowMs();
-  const agentClockMs = sharedMsOf(Date.parse(event.occurredAt));
+  const agentClockMs = wallToSharedMs(Date.parse(event.occurredAt));
   // A test may have shifted the agent's wall clock by whole hours (children/clock.cjs). The
   // difference between the two times, rounded to hours, is that shift, and we undo it.
   const reportedAtMs = agentClockMs + Math.round((receivedAtMs - agentClockMs) / HOUR_MS) * HOUR_MS;

@@ -356,7 +356,7 @@ export interface FleetOptions {
 export class Fleet {
   /** A temporary directory for sockets and other files, which `close` removes. */
   readonly directory = mkdtempSync(join(tmpdir(), 'q-'));
-  readonly #stateDirectory: string;
+  readonly #stateDirParent: string;
   readonly #options: FleetOptions;
   readonly #processes: QuorateProcess[] = [];
   #pathCount = 0;
@@ -367,7 +367,7 @@ export class Fleet {
 
   constructor(options: FleetOptions = {}) {
     this.#options = options;
-    this.#stateDirectory = options.hasStateInMemory ? mkdtempSync('/dev/shm/q-') : this.directory;
+    this.#stateDirParent = options.hasStateInMemory ? mkdtempSync('/dev/shm/q-') : this.directory;
     process.once('exit', this.#cleanUpAtExit);
   }
 
@@ -401,7 +401,7 @@ export class Fleet {
   }
 
   newStateDir(name: string): string {
-    return this.newPath(`${name}-state`, this.#stateDirectory);
+    return this.newPath(`${name}-state`, this.#stateDirParent);
   }
 
   /** Starts an agent without waiting for it. */
@@ -453,14 +453,14 @@ export class Fleet {
    */
   async cluster<N extends number>(
     count: N,
-    flagsFor: (host: string) => readonly string[] = () => [],
+    flagsFor: (ipAddress: string) => readonly string[] = () => [],
   ): Promise<Agents<N>> {
-    const hosts = Array.from({ length: count }, () => this.newAddress());
+    const ipAddresses = Array.from({ length: count }, () => this.newAddress());
     const agents: AgentProcess[] = [];
-    for (const [i, host] of hosts.entries()) {
-      const seeds = i === 0 ? ['--dev'] : ['--join', `${hosts[0]}:${PORT}`];
-      const flags = [...seeds, ...flagsFor(host)];
-      agents.push(this.launch({ name: `n${i + 1}`, bind: `${host}:${PORT}`, flags }));
+    for (const [i, ipAddress] of ipAddresses.entries()) {
+      const joinFlags = i === 0 ? ['--dev'] : ['--join', `${ipAddresses[0]}:${PORT}`];
+      const flags = [...joinFlags, ...flagsFor(ipAddress)];
+      agents.push(this.launch({ name: `n${i + 1}`, bind: `${ipAddress}:${PORT}`, flags }));
       // Wait until n1 leads before starting the others. If they became voters first, any of them
       // could end up as the leader.
       if (i === 0) await this.waitUntilSettled(agents);
@@ -475,10 +475,10 @@ export class Fleet {
    */
   async waitUntilSettled(agents: readonly AgentProcess[]): Promise<void> {
     for (const agent of agents) await this.waitForSocket(agent);
-    const count = Math.min(7, agents.length);
+    const voterCountMax = Math.min(7, agents.length);
     // The cluster only grows to an odd number of voters, by default at most seven (R7 in
     // quorum/RULES.md).
-    const voterCount = count % 2 === 0 ? count - 1 : count;
+    const voterCount = voterCountMax % 2 === 0 ? voterCountMax - 1 : voterCountMax;
     await this.waitFor(
       `all are quorate, and hold one cluster state with ${voterCount} voters and a leader`,
       async () => {
@@ -568,7 +568,7 @@ export class Fleet {
 
   #removeFiles(): void {
     rmSync(this.directory, { recursive: true, force: true });
-    rmSync(this.#stateDirectory, { recursive: true, force: true });
+    rmSync(this.#stateDirParent, { recursive: true, force: true });
   }
 
   #killAll(): void {

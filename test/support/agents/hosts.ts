@@ -105,7 +105,7 @@ export class Hosts {
    * it needs the lock. `isOnce` passes --once, so that it runs for a single lease. `isStubborn`
    * makes it ignore SIGTERM.
    */
-  run(
+  startWorker(
     host: Host,
     need: Need,
     { isOnce = true, isStubborn }: { readonly isOnce?: boolean; readonly isStubborn: boolean },
@@ -159,7 +159,7 @@ export class Hosts {
   }
 
   /** Floods `to` with enough invalid datagrams to fill its socket buffer while it's paused. */
-  async fillBuffer(to: Host, from: Host): Promise<void> {
+  async fillSocketBuffer(to: Host, from: Host): Promise<void> {
     const { net } = this;
     await command([
       ...net.onHost(from.number),
@@ -245,11 +245,11 @@ export class Hosts {
   #commandPrefixOf(number: number, hardware: Host['hardware']): readonly string[] {
     const onHost = this.net.onHost(number);
     if (hardware === null) return onHost;
-    const clock = [
+    const clockEnv = [
       `NODE_OPTIONS=--require="${join(CHILDREN_DIR, 'clock.cjs')}"`,
       `CLOCK_FILE=${hardware.clockFile}`,
     ];
-    return [...hardware.disk.commandPrefix, ...onHost, 'env', ...clock];
+    return [...hardware.disk.commandPrefix, ...onHost, 'env', ...clockEnv];
   }
 
   /**

@@ -4,7 +4,7 @@
 import { join } from 'node:path';
 import { expect, onTestFinished, vi } from 'vitest';
 import { startAgent } from '../../../src/agent/index.ts';
-import { type Client, connect as connectApi } from '../../../src/client/http-client.ts';
+import { type Client, createClient as connectApi } from '../../../src/client/http-client.ts';
 import { type Cluster, connect } from '../../../src/library/index.ts';
 import type { MonitorHandle } from '../../../src/monitor/monitor-handle.ts';
 import { startLayers } from '../../../src/program/agent/layers.ts';
@@ -54,7 +54,7 @@ export async function startedAgent(options: Partial<AgentOptions> = {}): Promise
     startLayers,
     readOptions: () => agentOptions,
   });
-  renewWithoutBlocking();
+  disableBlockingConfirmations();
   const cluster = connect({ socketPath });
   const api = connectApi(socketPath);
   onTestFinished(async () => {
@@ -94,7 +94,7 @@ const { step: originalStep } = LeaseHolder.prototype;
  * agent shares the event loop and couldn't answer, so the lock would be lost. To test
  * confirmations, run the library in another process (library-program.ts).
  */
-function renewWithoutBlocking(): void {
+function disableBlockingConfirmations(): void {
   const spy = vi.spyOn(LeaseHolder.prototype, 'step');
   spy.mockImplementation(function (this: LeaseHolder, input, now) {
     return originalStep.call(

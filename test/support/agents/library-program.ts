@@ -1,7 +1,7 @@
 // Runs code that uses the library, in a process of its own.
 
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
-import { bundleChild, outputOf, startProgram } from '../programs/child.ts';
+import { bundleChild, captureOutput, startProgram } from '../programs/child.ts';
 import { temporaryDir } from '../temporary.ts';
 import { until } from '../until.ts';
 
@@ -35,7 +35,7 @@ export async function startLibraryProgram(
     code,
   ];
   const child = startProgram(command, args, options);
-  const output = outputOf(child);
+  const output = captureOutput(child);
   return {
     child,
     output,

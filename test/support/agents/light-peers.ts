@@ -45,12 +45,12 @@ import { until } from '../until.ts';
  * agents to probe it. A real fleet would take about as long.
  */
 const DOUBT_AFTER_MS = 3000;
-const INTRODUCTION_MS_MAX = 60_000;
+const INTRODUCTION_TIMEOUT_MS = 60_000;
 /**
  * How many times we send each announcement to an agent. In a real fleet, gossip would deliver it
  * about this often.
  */
-const NEWS_COPIES = 3;
+const ANNOUNCEMENT_COPIES = 3;
 
 export interface LightPeerOptions {
   /** The peer's name. Default: `peer-INDEX`. */
@@ -79,7 +79,7 @@ export class LightPeers {
   readonly #byIncarnation = new Map<string, Peer>();
   readonly #byShortId = new Map<ShortId, Peer>();
   /** When any of our peers last heard from each agent. */
-  readonly #heardAt = new Map<ShortId, MonotonicMs>();
+  readonly #agentHeardAt = new Map<ShortId, MonotonicMs>();
   readonly #clusterName: string;
   readonly #keyring: Keyring;
   /** The addresses of the agents that have pushed to or probed one of our peers. */
@@ -119,7 +119,7 @@ export class LightPeers {
       for (const agent of strangers) peer.sendHello(address(agent), this.#clusterName);
       return strangers.length === 0;
     };
-    await until(greetStrangers, 'every agent has probed a light peer', INTRODUCTION_MS_MAX);
+    await until(greetStrangers, 'every agent has probed a light peer', INTRODUCTION_TIMEOUT_MS);
   }
 
   /** Adds a peer for each entry of `options`, and announces the new peers to the agents. */
@@ -167,7 +167,7 @@ export class LightPeers {
     await socket.bind();
     const self = newMember(name, formatAddress(ip, socket.port), options);
     const peer = new Peer(self, socket, this.#keyring, (from) => this.#ignoredAddresses.has(from));
-    peer.listen((from, envelope) => this.#answer(peer, from, envelope));
+    peer.listen((from, envelope) => this.#onMessage(peer, from, envelope));
     this.#peers.push(peer);
     this.#byIncarnation.set(keyOf(self.incarnation), peer);
     this.#byShortId.set(shortIdOf(self), peer);
@@ -181,23 +181,23 @@ export class LightPeers {
     const deltas = changed.map((peer) => peer.delta());
     const senders = this.#peers.filter(({ silentSince }) => silentSince === null);
     for (const agent of this.#agentAddresses) {
-      for (let i = 0; i < NEWS_COPIES; i++) {
+      for (let i = 0; i < ANNOUNCEMENT_COPIES; i++) {
         senders[randomInt(senders.length)]!.sendDeltas(address(agent), deltas, true);
       }
     }
   }
 
   /** Replies to a message that an agent has sent to `peer`. Kinds not handled here are ignored. */
-  #answer(peer: Peer, from: Address, { message, counter, sender }: Envelope): void {
-    this.#heardAt.set(shortIdOf({ incarnation: sender }), now());
+  #onMessage(peer: Peer, from: Address, { message, counter, sender }: Envelope): void {
+    this.#agentHeardAt.set(shortIdOf({ incarnation: sender }), now());
     if (message.kind === 'who' || (message.kind === 'hello' && message.wantsAnswer)) {
       peer.sendHello(from, this.#clusterName);
     } else if (message.kind === 'push') {
       this.#agentAddresses.add(from);
-      const named = [...new Set([peer, ...this.#peersNamedIn(message.entries)])];
+      const peersToReport = [...new Set([peer, ...this.#peersNamedIn(message.entries)])];
       peer.send(from, {
         kind: 'answer',
-        entries: named.slice(0, LIST_LIMITS.entriesMax).map((other) => other.entry()),
+        entries: peersToReport.slice(0, LIST_LIMITS.entriesMax).map((other) => other.entry()),
         echo: counter,
         liveCount:
           this.#peers.filter(({ isDoubted }) => !isDoubted).length + this.#agentAddresses.size - 1,
@@ -221,7 +221,9 @@ export class LightPeers {
         this.#peersNamedIn(message.wanted).map((other) => other.delta()),
       );
     } else if (message.kind === 'compare') {
-      const entries = this.#differingFrom(message.checksums).map((other) => other.entry());
+      const entries = this.#peersInDifferingBuckets(message.checksums).map((other) =>
+        other.entry(),
+      );
       while (entries.length > 0) {
         peer.send(from, { kind: 'news', entries: entries.splice(0, LIST_LIMITS.entriesMax) });
       }
@@ -242,13 +244,13 @@ export class LightPeers {
    * Returns the peers in the buckets whose checksums differ from `theirs`. Like a real agent, we
    * start at a random bucket, and stop after four messages' worth.
    */
-  #differingFrom(theirs: readonly number[]): Peer[] {
+  #peersInDifferingBuckets(theirs: readonly number[]): Peer[] {
     const ours = this.#checksums();
-    const first = randomInt(ours.length);
-    const bucket = ({ self }: Peer): number => bucketOf(self.incarnation);
-    const rankOf = (peer: Peer): number => (first + bucket(peer)) % ours.length;
+    const firstBucket = randomInt(ours.length);
+    const bucketOfPeer = ({ self }: Peer): number => bucketOf(self.incarnation);
+    const rankOf = (peer: Peer): number => (firstBucket + bucketOfPeer(peer)) % ours.length;
     return this.#peers
-      .filter((peer) => ours[bucket(peer)] !== theirs[bucket(peer)])
+      .filter((peer) => ours[bucketOfPeer(peer)] !== theirs[bucketOfPeer(peer)])
       .sort((a, b) => rankOf(a) - rankOf(b))
       .slice(0, 4 * LIST_LIMITS.entriesMax);
   }
@@ -261,11 +263,11 @@ export class LightPeers {
   #isPresent(id: ShortId, ageMs: number): boolean {
     const peer = this.#byShortId.get(id);
     if (peer !== undefined) return peer.silentSince === null;
-    return now() - (this.#heardAt.get(id) ?? LONG_AGO) <= ageMs;
+    return now() - (this.#agentHeardAt.get(id) ?? LONG_AGO) <= ageMs;
   }
 
-  #peersNamedIn(named: readonly { readonly incarnation: Incarnation }[]): Peer[] {
-    return named
+  #peersNamedIn(entries: readonly { readonly incarnation: Incarnation }[]): Peer[] {
+    return entries
       .map(({ incarnation }) => this.#byIncarnation.get(keyOf(incarnation)))
       .filter((peer) => peer !== undefined);
   }
@@ -316,9 +318,9 @@ class Peer {
   /** Returns this peer's heartbeat entry. A silent peer's counter stays where it stopped. */
   entry(): DigestEntry {
     const { incarnation, load, values } = this.self;
-    const heardAt = this.silentSince ?? now();
-    const counter = this.self.counterAt(heardAt);
-    const ageMs = Math.round(now() - heardAt);
+    const lastAliveAt = this.silentSince ?? now();
+    const counter = this.self.counterAt(lastAliveAt);
+    const ageMs = Math.round(now() - lastAliveAt);
     return {
       incarnation,
       counter,

@@ -17,7 +17,7 @@ export const OTHER_VERSION = '99.0.0';
  * feature level (R10 in quorum/RULES.md) after `raiseAfterMs` instead of an hour.
  */
 export function nextVersionEdits(raiseAfterMs: number): Edit[] {
-  const wire = 'src/network/wire/messages.ts';
+  const messagesFile = 'src/network/wire/messages.ts';
   return [
     // Gossip each member's operating system, and show it in the API.
     insertAfter(
@@ -33,13 +33,13 @@ export function nextVersionEdits(raiseAfterMs: number): Edit[] {
     insertAfter('src/api/responses/views.ts', 'version: row.version,', 'os: row.os,'),
     // Add a flag to the heartbeat. An `optional` field wouldn't do: it can only be sent along with
     // all earlier optional fields, and the real code may leave one out.
-    { file: wire, find: '}),\n  ack:', replace: 'isAdded: flag }), ack:' },
+    { file: messagesFile, find: '}),\n  ack:', replace: 'isAdded: flag }), ack:' },
     insertAfter('src/quorum/lease/heartbeats.ts', "kind: 'heartbeat',", 'isAdded: true,'),
     // Add a kind of message.
-    insertAfter(wire, '...forwardable,', "'added-kind': kind(200, {}),"),
+    insertAfter(messagesFile, '...forwardable,', "'added-kind': kind(200, {}),"),
     insertAfter(
       'src/quorum/lease/heartbeats.ts',
-      'step.send(voters, heartbeat);',
+      'step.send(addresses, heartbeat);',
       "step.send(voters, { kind: 'added-kind' });",
     ),
     insertAfter('src/quorum/dispatch.ts', 'switch (message.kind) {', "case 'added-kind': return;"),
@@ -77,7 +77,7 @@ export async function buildOtherVersion(edits: readonly Edit[]): Promise<string>
   const directory = mkdtempSync(join(root, '.cache', 'version-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
 
-  const pending = new Set(edits);
+  const unappliedEdits = new Set(edits);
   const editSource: Plugin = {
     name: 'edit-source',
     setup: (bundler) =>
@@ -85,7 +85,7 @@ export async function buildOtherVersion(edits: readonly Edit[]): Promise<string>
         let text = readFileSync(path, 'utf8');
         for (const edit of edits.filter(({ file }) => file === relative(root, path))) {
           text = applyEdit(text, edit);
-          pending.delete(edit);
+          unappliedEdits.delete(edit);
         }
         // Unlike the real build, this one doesn't embed files such as the manual. Give each module
         // its original URL, so that it finds those files in the source tree.
@@ -104,7 +104,7 @@ export async function buildOtherVersion(edits: readonly Edit[]): Promise<string>
     define: { PACKAGE_VERSION: JSON.stringify(OTHER_VERSION) },
     plugins: [editSource],
   });
-  const [unused] = pending;
+  const [unused] = unappliedEdits;
   if (unused !== undefined) {
     throw new Error(`${unused.file} is no longer part of the program. Update the test's edit.`);
   }

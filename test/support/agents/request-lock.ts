@@ -1,6 +1,6 @@
 // A client that requests a lock, but runs no command under it.
 
-import { connect } from '../../../src/client/http-client.ts';
+import { createClient } from '../../../src/client/http-client.ts';
 import type { AgentProcess } from './fleet.ts';
 
 export interface RequestedLock {
@@ -14,15 +14,18 @@ export interface RequestedLock {
 
 /** Requests the lock `name` from the agent, and keeps renewing its lease once it's granted. */
 export function requestLock({ socketPath }: AgentProcess, name: string): RequestedLock {
-  const client = connect(socketPath);
-  const closing = new AbortController();
+  const client = createClient(socketPath);
+  const abortController = new AbortController();
   let clientId = '';
   const reportEnd = async (): Promise<void> => {
     await client.request('POST', '/v1/lease/ended', { client: clientId });
   };
   const granted = new Promise<number>((resolve, reject) => {
-    const readLines = async (): Promise<void> => {
-      const messages = client.lease({ for: 'lock', name, reportsEnd: true }, closing.signal);
+    const handleMessages = async (): Promise<void> => {
+      const messages = client.lease(
+        { for: 'lock', name, reportsEnd: true },
+        abortController.signal,
+      );
       for await (const message of messages) {
         clientId = message.client;
         if (message.type === 'grant') resolve(performance.now());
@@ -33,11 +36,11 @@ export function requestLock({ socketPath }: AgentProcess, name: string): Request
         }
       }
     };
-    readLines().then(() => reject(new Error(`${name} was not granted`)), reject);
+    handleMessages().then(() => reject(new Error(`${name} was not granted`)), reject);
   });
   // Disconnecting before the grant rejects the promise. Don't let that count as unhandled.
   granted.catch(() => {});
-  const disconnect = (): void => closing.abort();
+  const disconnect = (): void => abortController.abort();
   const release = async (): Promise<void> => {
     await granted;
     await reportEnd();

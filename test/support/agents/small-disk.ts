@@ -57,7 +57,7 @@ export class SmallDisk {
 
   /** Uses up all free space with a filler file. */
   fill(): void {
-    fill(this.#fillerPath);
+    writeUntilFull(this.#fillerPath);
   }
 
   /** Undoes `fill`. */
@@ -81,13 +81,13 @@ export class SmallDisk {
 }
 
 /** Writes to `path` in ever smaller chunks, until the disk has no room for even one more byte. */
-function fill(path: string): void {
+function writeUntilFull(path: string): void {
   const file = openSync(path, 'w');
-  for (let bytes = 65_536; bytes > 0; ) {
+  for (let chunkBytes = 65_536; chunkBytes > 0; ) {
     try {
-      writeSync(file, Buffer.alloc(bytes));
+      writeSync(file, Buffer.alloc(chunkBytes));
     } catch {
-      bytes >>= 1;
+      chunkBytes >>= 1;
     }
   }
   closeSync(file);

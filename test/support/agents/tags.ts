@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import type { MemberJson, TagJson, TagsJson } from '../../../src/api-types.ts';
 import { readAgentOptions } from '../../../src/cli/settings/index.ts';
-import { connect } from '../../../src/client/http-client.ts';
+import { createClient } from '../../../src/client/http-client.ts';
 import { ALL_SETTINGS } from '../../../src/program/agent/settings.ts';
 import type { AgentOptions } from '../../../src/settings/agent-options.ts';
 import { parseCommandLine } from '../fakes/cli.ts';
@@ -35,22 +35,22 @@ export function tagSettings(
 /** Returns a member's tags as `agent` sees them, or undefined if the member isn't listed. */
 export async function tagsSeenBy(
   agent: TestAgent,
-  member = agent.name,
+  memberName = agent.name,
 ): Promise<MemberJson['tags'] | undefined> {
-  return (await agent.api.members()).members.find(({ name }) => name === member)?.tags;
+  return (await agent.api.members()).members.find(({ name }) => name === memberName)?.tags;
 }
 
 /** Waits until `agent` lists exactly these tags for the member. */
 export async function untilTags(
   agent: TestAgent,
   tags: MemberJson['tags'],
-  member = agent.name,
+  memberName = agent.name,
 ): Promise<void> {
-  await expect.poll(() => tagsSeenBy(agent, member), { timeout: 15_000 }).toEqual(tags);
+  await expect.poll(() => tagsSeenBy(agent, memberName), { timeout: 15_000 }).toEqual(tags);
 }
 
 /** Returns the agent's own tags, as `GET /v1/tags` describes them. */
-export async function listedTags(agent: TestAgent): Promise<readonly TagJson[]> {
+export async function ownTagsOf(agent: TestAgent): Promise<readonly TagJson[]> {
   return ((await agent.api.requestJson('GET', '/v1/tags')) as TagsJson).tags;
 }
 
@@ -61,7 +61,7 @@ export async function sendRequest(
   body?: unknown,
 ): Promise<Record<string, unknown>> {
   const [method = '', target = ''] = request.split(' ');
-  const response = await connect(socketPath).request(method, target, body);
+  const response = await createClient(socketPath).request(method, target, body);
   return { ...JSON.parse(response.body), status: response.status };
 }
 
@@ -78,6 +78,6 @@ export async function listenOnFreePort(server: Server): Promise<number> {
 }
 
 /** Returns the TOML for a tag `web=80` that is published only while `check` passes. */
-export function checkedTagToml(check: string, every = '300ms'): string {
-  return `[tags]\nweb = { value = "80", check = "${check}", check-every = "${every}" }\n`;
+export function checkedTagToml(check: string, interval = '300ms'): string {
+  return `[tags]\nweb = { value = "80", check = "${check}", check-every = "${interval}" }\n`;
 }

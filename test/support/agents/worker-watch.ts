@@ -37,9 +37,9 @@ export class WorkerWatch {
   readonly #socketPath: string;
   readonly #thread: Thread;
 
-  private constructor(directory: string, listener: string) {
+  private constructor(directory: string, listenerCode: string) {
     this.#socketPath = join(directory, 'workers.sock');
-    this.#thread = new Thread(listener, { eval: true, workerData: this.#socketPath });
+    this.#thread = new Thread(listenerCode, { eval: true, workerData: this.#socketPath });
     this.#thread.on('message', (report: Report) => {
       if (report.type === 'started') this.lifetimes.push(report.lifetime);
       if (report.type === 'ended') this.lifetimes[report.index]!.endedAtMs = report.atMs;

@@ -26,7 +26,7 @@ await sleep(100);
 /** When the lease ends. It's null as long as we keep renewing the lease. */
 let endMs: number | null = null;
 const fence = new KernelFence();
-await fence.cover(cgroup, () => (endMs === null ? LEASE_MS : endMs - performance.now()));
+await fence.attach(cgroup, () => (endMs === null ? LEASE_MS : endMs - performance.now()));
 // Writing 0 moves our own process into the cgroup.
 writeFileSync(`${cgroup}/cgroup.procs`, '0');
 for (let renewal = 0; renewal < 3; renewal++) {

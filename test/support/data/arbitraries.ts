@@ -150,7 +150,7 @@ export const someBallot: fc.Arbitrary<Ballot> = record({
   sequence: safeInteger,
 });
 const someVoter: fc.Arbitrary<Voter> = record({ id: someNodeId, name: someName });
-const someEnd = fc.constantFrom(...ENDS);
+const someSessionEnd = fc.constantFrom(...ENDS);
 // Each `…Fields` object holds the arbitraries for a group of fields, to be passed to `record`.
 const openedSessionFields = {
   id: someNodeId,
@@ -199,11 +199,11 @@ export const someFailoverDelayChange: fc.Arbitrary<Change['failoverDelay']> = fc
 );
 
 /** Generates a failover delay that was set no later than `stateVersion`. */
-function someFailoverDelay(versionMax: number): fc.Arbitrary<ClusterState['failoverDelay']> {
+function someFailoverDelay(stateVersion: number): fc.Arbitrary<ClusterState['failoverDelay']> {
   return record({
     ...failoverDelayFields,
     longestMs: someFailoverDelayMs,
-    version: fc.nat(versionMax),
+    version: fc.nat(stateVersion),
   }).map((delay) => ({
     ...delay,
     ms: Math.min(delay.ms, delay.longestMs),
@@ -212,7 +212,7 @@ function someFailoverDelay(versionMax: number): fc.Arbitrary<ClusterState['failo
 
 /** A change to the cluster state. It is well formed, but needn't be valid for any given state. */
 export const someChange: fc.Arbitrary<Change> = record({
-  ends: fc.array(record({ id: someNodeId, how: fc.option(someEnd) }), { maxLength: 4 }),
+  ends: fc.array(record({ id: someNodeId, how: fc.option(someSessionEnd) }), { maxLength: 4 }),
   opens: fc.array(record(openedSessionFields), { maxLength: 1 }),
   voters: fc.option(
     fc.oneof(
@@ -234,11 +234,11 @@ export const someChange: fc.Arbitrary<Change> = record({
 
 /** Generates a list of `minLength` to 5 items, sorted by id and with no id twice. */
 function sortedById<T extends { readonly id: NodeId }>(
-  entry: fc.Arbitrary<T>,
+  someItem: fc.Arbitrary<T>,
   minLength: number,
 ): fc.Arbitrary<T[]> {
   return fc
-    .uniqueArray(entry, { selector: ({ id }) => id, minLength, maxLength: 5 })
+    .uniqueArray(someItem, { selector: ({ id }) => id, minLength, maxLength: 5 })
     .map((entries) => entries.sort((a, b) => (a.id < b.id ? -1 : 1)));
 }
 
@@ -259,7 +259,7 @@ export const someClusterState: fc.Arbitrary<ClusterState> = fc
         record<Session>({
           ...openedSessionFields,
           number: fc.nat(version),
-          end: fc.option(someEnd),
+          end: fc.option(someSessionEnd),
         }),
         0,
       ),
@@ -299,7 +299,7 @@ export const someClusterState: fc.Arbitrary<ClusterState> = fc
     }),
   );
 
-const someWaits = fc.array(someMs, { maxLength: 5 });
+const someWaitsMs = fc.array(someMs, { maxLength: 5 });
 
 /** One generator for each kind of message that another host can relay. */
 const relayableByKind: {
@@ -338,7 +338,7 @@ const relayableByKind: {
     ballot: someBallot,
     accepted: fc.option(record({ ballot: someBallot, change: someChange })),
     reconfigDelayLeftMs: someMs,
-    leftMs: someWaits,
+    leftMs: someWaitsMs,
   }),
   nack: record({
     kind: fc.constant('nack'),

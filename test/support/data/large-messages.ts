@@ -45,7 +45,7 @@ export function welcomeWithSessions(count: number): Envelope {
     ...ENVELOPE_HEADER,
     message: {
       kind: 'welcome',
-      clusterId: random.hex32() as ClusterId,
+      clusterId: random.hexId() as ClusterId,
       clusterState,
       voters: [],
       hasBaseLease: true,
@@ -56,7 +56,7 @@ export function welcomeWithSessions(count: number): Envelope {
 
 function randomSession(random: Random, ordinal: number): Session {
   return {
-    id: random.hex32() as NodeId,
+    id: random.hexId() as NodeId,
     incarnation: { lo: random.uint32(), hi: random.uint32() },
     name: `node-${ordinal}`,
     address: `10.${ordinal >> 8}.${ordinal & 255}.7:7946` as Address,

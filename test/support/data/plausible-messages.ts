@@ -107,14 +107,14 @@ export function plausibleChanges(
   const someId = fc.constantFrom(...ids);
   const someName = fc.constantFrom(...ids.map((_, i) => `n${i}`));
   const { address, meta } = infoOf(1);
-  const opened = fc
+  const openedSession = fc
     .record({ id: someId, incarnation: someIncarnation, name: someName })
     .map((member) => ({ ...member, address, meta }));
   return fc.record({
     ends: fc.array(fc.record({ id: someId, how: fc.constantFrom(...ENDS, null) }), {
       maxLength: 2,
     }),
-    opens: fc.array(opened, { maxLength: 2 }),
+    opens: fc.array(openedSession, { maxLength: 2 }),
     voters: fc.option(
       fc.oneof(
         fc

@@ -9,7 +9,7 @@ export function encrypt(
   key: Uint8Array,
   nonce: Uint8Array,
   plaintext: Uint8Array,
-  associated: Uint8Array,
+  associatedData: Uint8Array,
 ): Buffer {
   const encrypted = Buffer.alloc(plaintext.length + TAG_BYTES);
   encryptInto(
@@ -18,7 +18,7 @@ export function encrypt(
     new KeyDerivation(key).derive(nonce.subarray(0, 12)),
     nonce.subarray(12),
     plaintext,
-    associated,
+    associatedData,
   );
   return encrypted;
 }
@@ -40,8 +40,8 @@ export function accumulatedHash(count: number): string {
     const key = take(32);
     const nonce = take(24);
     const plaintext = take(take(1)[0]!);
-    const associated = take(take(1)[0]!);
-    hash.update(encrypt(key, nonce, plaintext, associated));
+    const associatedData = take(take(1)[0]!);
+    hash.update(encrypt(key, nonce, plaintext, associatedData));
   }
   if (offset > stream.length) throw new Error('the stream was too short');
   return hash.digest('hex');

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { ApiServer, type ApiServerOptions } from '../../../src/api/index.ts';
 import type { ApiErrorBody } from '../../../src/api-types.ts';
-import { type Client, connect } from '../../../src/client/http-client.ts';
+import { type Client, createClient } from '../../../src/client/http-client.ts';
 import type { MonitorHandle } from '../../../src/monitor/monitor-handle.ts';
 import { ROUTES } from '../../../src/program/agent/layers.ts';
 import { temporaryDir } from '../temporary.ts';
@@ -44,7 +44,7 @@ export async function serve<Agent extends MonitorHandle>(
   });
   await server.listen(path);
   onTestFinished(() => server.close());
-  const client = connect(path);
+  const client = createClient(path);
   const requestJson: ServedApi['requestJson'] = async (request, body) => {
     const [method, target] = request.split(' ') as [string, string];
     const response = await client.request(method, target, body);

@@ -22,7 +22,7 @@ import type {
   MembersJson,
   StatusJson,
 } from '../../../src/api-types.ts';
-import { type Parsed, parse } from '../../../src/cli/parse.ts';
+import { type ParsedCommand, parse } from '../../../src/cli/parse.ts';
 import type { OverviewJson } from '../../../src/monitor/monitor-types.ts';
 import { hostJson } from '../../../src/monitor/overview/overview.ts';
 import { loadCommands } from '../../../src/program/commands.ts';
@@ -76,7 +76,7 @@ export async function run(
 const COMMANDS = await loadCommands();
 
 /** Parses a command line without running it. Throws a Failure if it's invalid. */
-export function parseCommandLine(argv: readonly string[]): Parsed {
+export function parseCommandLine(argv: readonly string[]): ParsedCommand {
   return parse(argv, COMMANDS, capturingIo().io);
 }
 
@@ -162,7 +162,8 @@ function toHandler(answer: unknown): Answer {
 export function routes(answers: Readonly<Record<string, unknown>>): Answer {
   return (request, response, body) => {
     const key = Object.keys(answers).find(
-      (start) => start === request.method || request.url?.startsWith(start),
+      (methodOrPrefix) =>
+        methodOrPrefix === request.method || request.url?.startsWith(methodOrPrefix),
     );
     toHandler(key === undefined ? refusal(404, { code: 'no-such-route' }) : answers[key])(
       request,

@@ -31,7 +31,7 @@ export function fakeLayers(
   return {
     jobs,
     lastPeriods: () => jobs.lastPeriods(),
-    expectations: () => new Map(),
+    expectedRuns: () => new Map(),
     services,
     reports,
     ...createApiCallbacks({ services, reports }),

@@ -25,7 +25,7 @@ export class FakePeers {
   /** The recipient's name for each request so far, including failed ones. */
   readonly requestRecipients: string[] = [];
   /** The request handlers, keyed by host name and channel, such as `n1 keys`. */
-  readonly #responders = new Map<string, OnRequest>();
+  readonly #requestHandlers = new Map<string, OnRequest>();
 
   constructor(...names: readonly string[]) {
     this.members = names.map((name) => memberView(name));
@@ -39,7 +39,7 @@ export class FakePeers {
    * Changes fields of a member. A new `state` also updates `isReachable`, `hasSession` and
    * `isOverdue`, unless `fields` sets them.
    */
-  change(name: string, change: Partial<MemberView>): void {
+  fields(name: string, change: Partial<MemberView>): void {
     const { isReachable, hasSession, isOverdue } = memberView(name, change);
     const flags = change.state === undefined ? {} : { isReachable, hasSession, isOverdue };
     this.members = this.members.map((member) =>
@@ -59,7 +59,7 @@ export class FakePeers {
       const values = before.with(command.changes, this.time.nowMs());
       const problem = validateValues(values);
       if (problem !== null) throw new Error(problem);
-      this.change(name, { values });
+      this.fields(name, { values });
       done({ kind: 'done' });
     };
   }
@@ -106,14 +106,15 @@ export class FakePeers {
   messagesOf(name: string): PeerMessages {
     return new PeerMessages({
       transport: {
-        respond: (channel, onRequest) => void this.#responders.set(`${name} ${channel}`, onRequest),
+        respond: (channel, onRequest) =>
+          void this.#requestHandlers.set(`${name} ${channel}`, onRequest),
         request: (channel, address, packet, _timeoutMs, done) => {
           const recipient = this.members.find((member) => member.address === address)!.name;
           this.requestRecipients.push(recipient);
           if (this.unreachable.has(name) || this.unreachable.has(recipient)) {
             return done({ kind: 'failed', reason: 'timeout' });
           }
-          this.#responders.get(`${recipient} ${channel}`)?.(
+          this.#requestHandlers.get(`${recipient} ${channel}`)?.(
             packet,
             (bytes) => done({ kind: 'answer', bytes }),
             0,

@@ -199,8 +199,8 @@ function markSynced(inode: Inode): void {
  * Returns what `content` could become if a write of `text` at `offset` were interrupted. Any subset
  * of the write's sectors may have reached the disk.
  */
-export function tornWrites(file: string, text: string, offset: number): string[] {
-  let outcomes = [file];
+export function tornWrites(content: string, text: string, offset: number): string[] {
+  let outcomes = [content];
   for (let start = 0; start < text.length; start += SECTOR_BYTES) {
     const sector = text.slice(start, start + SECTOR_BYTES);
     // Each piece doubles the number of outcomes. state-log.ts pads its records with spaces, so we
@@ -214,8 +214,8 @@ export function tornWrites(file: string, text: string, offset: number): string[]
 }
 
 /** Returns `content` after a complete write of `text` at `offset`. */
-export function overwrite(file: string, text: string, offset: number): string {
-  return file.slice(0, offset) + text + file.slice(offset + text.length);
+export function overwrite(content: string, text: string, offset: number): string {
+  return content.slice(0, offset) + text + content.slice(offset + text.length);
 }
 
 function noSuchFile(): Error {

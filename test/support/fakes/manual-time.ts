@@ -17,12 +17,12 @@ interface Timer {
 export class ManualTime {
   #monotonicMs = 10_000;
   /** How far `bootMs` is ahead of the monotonic clock. */
-  #suspendedMs = 50_000;
+  #bootOffsetMs = 50_000;
   readonly #timers = new Set<Timer>();
 
   nowMs = (): MonotonicMs => asMonotonic(this.#monotonicMs);
   hrMs = (): number => this.#monotonicMs;
-  bootMs = (): number => this.#monotonicMs + this.#suspendedMs;
+  bootMs = (): number => this.#monotonicMs + this.#bootOffsetMs;
   wallClockMs = (instant: MonotonicMs): number => instant + WALL_CLOCK_OFFSET_MS;
 
   /** Sets a timer that fires after `ms`, and returns a function that cancels it. */
@@ -53,6 +53,6 @@ export class ManualTime {
 
   /** Simulates a suspend of the machine. Only `bootMs` advances, and no timer fires. */
   suspend(ms: number): void {
-    this.#suspendedMs += ms;
+    this.#bootOffsetMs += ms;
   }
 }

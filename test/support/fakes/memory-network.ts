@@ -110,15 +110,15 @@ export class MemoryNetwork {
     };
     // If the request or the answer is lost, this timeout is what ends the exchange.
     this.#scheduler.schedule(timeoutMs, () => finish({ kind: 'failed', reason: 'timeout' }));
-    const outboundMs = this.#policy.exchange(from, to, 'request');
-    if (outboundMs === null) return;
+    const requestDelayMs = this.#policy.exchange(from, to, 'request');
+    if (requestDelayMs === null) return;
     const requestBytes = new Uint8Array(bytes);
 
     const sendBack = (answer: ExchangeAnswer): void => {
-      const backMs = this.#policy.exchange(to, from, 'answer');
-      if (backMs !== null) this.#scheduler.schedule(backMs, () => finish(answer));
+      const answerDelayMs = this.#policy.exchange(to, from, 'answer');
+      if (answerDelayMs !== null) this.#scheduler.schedule(answerDelayMs, () => finish(answer));
     };
-    this.#scheduler.schedule(outboundMs, () => {
+    this.#scheduler.schedule(requestDelayMs, () => {
       const peer = this.#openTransports.get(to);
       if (peer === undefined || peer.receiver === null) {
         sendBack({ kind: 'failed', reason: 'ECONNREFUSED' });
@@ -139,9 +139,13 @@ export class MemoryNetwork {
   }
 
   /** Copies a datagram, since its sender may reuse `bytes` before the datagram arrives. */
-  #copyDatagram(bytes: Uint8Array, arrivals: number): DatagramCopy {
+  #copyDatagram(bytes: Uint8Array, arrivalCount: number): DatagramCopy {
     if (bytes.length > BUFFER_BYTES) {
-      return { buffer: new Uint8Array(0), bytes: new Uint8Array(bytes), arrivalsLeft: arrivals };
+      return {
+        buffer: new Uint8Array(0),
+        bytes: new Uint8Array(bytes),
+        arrivalsLeft: arrivalCount,
+      };
     }
     const copy = this.#freeCopies.pop() ?? {
       buffer: new Uint8Array(BUFFER_BYTES),
@@ -150,7 +154,7 @@ export class MemoryNetwork {
     };
     copy.buffer.set(bytes);
     copy.bytes = copy.buffer.subarray(0, bytes.length);
-    copy.arrivalsLeft = arrivals;
+    copy.arrivalsLeft = arrivalCount;
     return copy;
   }
 }

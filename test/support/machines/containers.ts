@@ -16,7 +16,7 @@ export const WITH_ENGINES: MachinesOptions = {
 };
 
 /** The name of the real Uptime Kuma image, under which we import our stand-in. */
-export const IMAGE = 'louislam/uptime-kuma:2';
+export const KUMA_IMAGE = 'louislam/uptime-kuma:2';
 
 /**
  * The stand-in for Uptime Kuma, an HTTP server on port 3001 with one database table.
@@ -68,10 +68,10 @@ export async function installEngine(
   engine: EngineName,
 ): Promise<void> {
   writeFileSync(join(machines.share, 'server.py'), SERVER_SCRIPT);
-  const files = `/usr/bin/python3* /usr/lib/python3.* $(ldd /usr/bin/python3 /usr/lib/python3.*/lib-dynload/_sqlite3* | grep -o '[[:space:]]/lib[^ :]* ' | sort -u)`;
-  const importImage = `tar --create --dereference --hard-dereference ${files} /mnt/share/server.py --transform s,mnt/share,app, 2>/dev/null |
-  ${engine} import --change 'CMD ["/usr/bin/python3", "/app/server.py"]' - docker.io/${IMAGE}`;
-  await machine.run(`set -e\n${ENGINE_SETUP_SCRIPTS[engine]}\n${importImage}`);
+  const pythonFiles = `/usr/bin/python3* /usr/lib/python3.* $(ldd /usr/bin/python3 /usr/lib/python3.*/lib-dynload/_sqlite3* | grep -o '[[:space:]]/lib[^ :]* ' | sort -u)`;
+  const importScript = `tar --create --dereference --hard-dereference ${pythonFiles} /mnt/share/server.py --transform s,mnt/share,app, 2>/dev/null |
+  ${engine} import --change 'CMD ["/usr/bin/python3", "/app/server.py"]' - docker.io/${KUMA_IMAGE}`;
+  await machine.run(`set -e\n${ENGINE_SETUP_SCRIPTS[engine]}\n${importScript}`);
 }
 
 /**

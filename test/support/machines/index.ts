@@ -68,10 +68,10 @@ function machinesObstacle({
   if (!existsSync(join(cgroupRoot(), 'cgroup.procs'))) {
     return 'cgroup version 2 is not mounted here';
   }
-  const needed = areCopies
+  const requiredPrograms = areCopies
     ? ['dpkg-deb', '/lib/systemd/systemd', 'dbus-daemon']
     : ['dpkg-deb', 'debootstrap'];
-  const missing = needed.filter((program) => !commandSync(['which', program]).isSuccess);
+  const missing = requiredPrograms.filter((program) => !commandSync(['which', program]).isSuccess);
   if (missing.length > 0) return `there is no ${missing.join(' and no ')}`;
   if (
     architecture === 'arm64' &&
@@ -135,7 +135,7 @@ export class Machines {
    * What `boot` has set up, or null before then. `disksProcess` runs disks.sh. Closing its stdin
    * makes it remove the machines and their disks.
    */
-  #booted: (SharedResources & { readonly holder: ChildProcess }) | null = null;
+  #booted: (SharedResources & { readonly disksProcess: ChildProcess }) | null = null;
 
   constructor(count: number) {
     this.all = Array.from({ length: count }, (_, i) => new Machine(i + 1, () => this.#booted!));
@@ -171,18 +171,18 @@ export class Machines {
     areCopies = false,
   }: MachinesOptions = {}): Promise<void> {
     const imageArgs = areCopies ? ['--this-host'] : [suite, ...packages];
-    const prepared = await command([
+    const prepareOutput = await command([
       'env',
       `ARCHITECTURE=${architecture ?? ''}`,
       scriptPath('prepare.sh'),
       cacheDirectoryFor(architecture),
       ...imageArgs,
     ]);
-    const [image, deb] = prepared.trim().split('\n') as [string, string];
+    const [image, deb] = prepareOutput.trim().split('\n') as [string, string];
     const directory = mkdtempSync(join(tmpdir(), 'quorate-machines-'));
     const cgroup = join(cgroupRoot(), `quorate-${process.pid}-${randomBytes(3).toString('hex')}`);
     // disks.sh runs detached, so that Ctrl-C can't kill it before it has cleaned up.
-    const holder = spawn(
+    const disksProcess = spawn(
       'unshare',
       ['--mount', scriptPath('disks.sh'), directory, cgroup, image, deb],
       {
@@ -190,9 +190,9 @@ export class Machines {
         detached: true,
       },
     );
-    const areDisksReady = waitForFirstOutput(holder);
+    const disksReady = waitForFirstOutput(disksProcess);
     // We await this promise further down. A rejection before then mustn't count as unhandled.
-    areDisksReady.catch(() => {});
+    disksReady.catch(() => {});
     const net = await Netlab.open(this.all.length);
     this.#booted = {
       net,
@@ -201,11 +201,11 @@ export class Machines {
       deb,
       share: join(directory, 'share'),
       disks: join(directory, 'disks'),
-      disksPid: holder.pid!,
-      holder,
+      disksPid: disksProcess.pid!,
+      disksProcess,
     };
     try {
-      await areDisksReady;
+      await disksReady;
       await Promise.all(this.all.map((machine) => machine.boot()));
     } catch (error) {
       await this.close();
@@ -217,15 +217,15 @@ export class Machines {
    * Forms a cluster of three or more machines. Gives each the same key and `join` list, and starts
    * its agent. Resolves once the cluster can tolerate a failure.
    */
-  async createCluster(hosts = this.all): Promise<void> {
-    const [first] = hosts as [Machine, ...Machine[]];
+  async createCluster(machines = this.all): Promise<void> {
+    const [first] = machines as [Machine, ...Machine[]];
     await first.run('quorate key new /mnt/share/key');
-    const joinSetting = `join = ${JSON.stringify(hosts.map(({ address }) => address))}`;
+    const joinSetting = `join = ${JSON.stringify(machines.map(({ address }) => address))}`;
     const startScript = `cp /mnt/share/key /etc/quorate/key; echo '${joinSetting}' >>/etc/quorate/quorate.toml; systemctl enable --now quorate`;
-    await Promise.all(hosts.map((machine) => machine.run(startScript)));
+    await Promise.all(machines.map((machine) => machine.run(startScript)));
     await first.run('rm /mnt/share/key');
-    for (const machine of hosts) {
-      await machine.run(`quorate wait members=${hosts.length} && quorate wait can-lose=1`);
+    for (const machine of machines) {
+      await machine.run(`quorate wait members=${machines.length} && quorate wait can-lose=1`);
     }
   }
 
@@ -240,9 +240,9 @@ export class Machines {
   /** Kills the machines, and removes their disks and their network. */
   async close(): Promise<void> {
     if (this.#booted === null) return;
-    const { holder, net } = this.#booted;
-    const ended = holder.exitCode === null ? once(holder, 'exit') : null;
-    holder.stdin?.end();
+    const { disksProcess, net } = this.#booted;
+    const ended = disksProcess.exitCode === null ? once(disksProcess, 'exit') : null;
+    disksProcess.stdin?.end();
     await ended;
     await net.close();
   }
@@ -297,34 +297,34 @@ export class Machine {
   }
 
   /** Runs a shell command as root and returns its stdout. On failure, throws with all output. */
-  async run(line: string): Promise<string> {
+  async run(script: string): Promise<string> {
     // Run the command in the machine's cgroup, so that `pause` freezes it too.
-    const inShell = inCgroup(join(this.#cgroup, 'shell'));
+    const inShellCgroup = inCgroup(join(this.#cgroup, 'shell'));
     const [program, ...args] = [
-      ...inShell,
+      ...inShellCgroup,
       'nsenter',
       '--target',
       String(this.pid),
       '--all',
-      ...BASH,
-      line,
+      ...BASH_PREFIX,
+      script,
     ];
     const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     const closed = once(child, 'close');
     const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr)]);
     const [code] = await closed;
     if (code !== 0) {
-      throw new Error(`on ${this.name}, this ended with ${code}: ${line}\n${stdout}${stderr}`);
+      throw new Error(`on ${this.name}, this ended with ${code}: ${script}\n${stdout}${stderr}`);
     }
     return stdout;
   }
 
   /** Repeats a shell command until it succeeds, and returns its stdout. Throws on timeout. */
-  async waitFor(line: string, timeoutMs = 60_000): Promise<string> {
+  async waitFor(script: string, timeoutMs = 60_000): Promise<string> {
     const deadlineMs = performance.now() + timeoutMs;
     while (true) {
       try {
-        return await this.run(line);
+        return await this.run(script);
       } catch (error) {
         if (performance.now() > deadlineMs) {
           throw new Error(`${this.name}: timed out after ${timeoutMs} ms`, { cause: error });
@@ -341,22 +341,29 @@ export class Machine {
   async boot(): Promise<void> {
     const { net, image, deb, share, disks, disksPid } = this.#resources();
     const inDiskNamespace = ['nsenter', '--target', String(disksPid), '--mount'];
-    const namespaces = ['unshare', '--mount', '--pid', '--uts', '--ipc', '--cgroup', '--fork'];
-    const init = [scriptPath('boot.sh'), join(disks, this.name), this.name, image, deb, share];
+    const inNewNamespaces = ['unshare', '--mount', '--pid', '--uts', '--ipc', '--cgroup', '--fork'];
+    const bootCommand = [
+      scriptPath('boot.sh'),
+      join(disks, this.name),
+      this.name,
+      image,
+      deb,
+      share,
+    ];
     const [program, ...args] = [
       ...inCgroup(this.#cgroup),
       ...net.onHost(this.#number),
       ...inDiskNamespace,
-      ...namespaces,
-      ...init,
+      ...inNewNamespaces,
+      ...bootCommand,
     ];
-    const parent = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'], detached: true });
-    const ended = once(parent, 'exit');
-    await waitForFirstOutput(parent);
+    const launcher = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'], detached: true });
+    const ended = once(launcher, 'exit');
+    await waitForFirstOutput(launcher);
     // The wrappers exec one another, so our process is now `unshare --fork`. Its only child is
     // boot.sh, which execs systemd.
     this.#systemd = {
-      pid: Number(readFileSync(`/proc/${parent.pid}/task/${parent.pid}/children`, 'utf8')),
+      pid: Number(readFileSync(`/proc/${launcher.pid}/task/${launcher.pid}/children`, 'utf8')),
       ended,
     };
     await this.run(
@@ -403,9 +410,9 @@ export class Machine {
     this.#systemd = null;
     // The cgroup can only be removed once it is empty, so we retry. Processes outside the machine's
     // pid namespace, such as the `nsenter` of a `run`, can take a moment longer to die.
-    const removal =
+    const removeScript =
       'for i in $(seq 100); do find "$0" -depth -type d -delete 2>/dev/null && exit; sleep 0.05; done; exit 1';
-    await command(['sh', '-c', removal, this.#cgroup]);
+    await command(['sh', '-c', removeScript, this.#cgroup]);
   }
 
   /** Freezes all processes until `resume`. */
@@ -433,7 +440,7 @@ export class Machine {
 }
 
 /** A command prefix that runs one line of Bash, without inheriting the test's environment. */
-const BASH = [
+const BASH_PREFIX = [
   'env',
   '--ignore-environment',
   'HOME=/root',

@@ -17,8 +17,8 @@ import {
   dropRules,
   type Noise,
   noiseRules,
+  parseCounters,
   portOf,
-  readCounters,
   type TrafficCount,
   trafficRules,
 } from './rules.ts';
@@ -43,7 +43,7 @@ export function netlabObstacle(): string | null {
     return `network namespaces are Linux's, and this is ${process.platform}`;
   }
   if (process.getuid?.() !== 0) return 'only root can create them';
-  const trialPrefix = namePrefix();
+  const trialPrefix = newNamePrefix();
   const name = `${trialPrefix}-switch`;
   const added = commandSync(['ip', 'netns', 'add', name]);
   if (!added.isSuccess) return `ip netns add does not work here (${added.problem})`;
@@ -60,7 +60,7 @@ export function netlabObstacle(): string | null {
 export class Netlab {
   readonly hostCount: number;
   /** The start of the names of this lab's namespaces. */
-  readonly #prefix: string;
+  readonly #namePrefix: string;
   /** The host numbers that `addContainer` has handed out. */
   readonly #containers: number[] = [];
   #drops: Drop[] = [];
@@ -69,7 +69,7 @@ export class Netlab {
   readonly #removeOnExit = (): void => removeNamespaces(this.#allNamespaces());
 
   private constructor(prefix: string, hostCount: number) {
-    this.#prefix = prefix;
+    this.#namePrefix = prefix;
     this.hostCount = hostCount;
     process.once('exit', this.#removeOnExit);
   }
@@ -77,7 +77,7 @@ export class Netlab {
   /** Creates connected hosts 1 to `hostCount` (at most 250). The caller must close the lab. */
   static async open(hostCount: number): Promise<Netlab> {
     await removeAbandonedLabs();
-    const lab = new Netlab(namePrefix(), hostCount);
+    const lab = new Netlab(newNamePrefix(), hostCount);
     try {
       await lab.#build();
     } catch (error) {
@@ -134,7 +134,7 @@ export class Netlab {
   }
 
   /** Cuts the link between each pair of hosts, in both directions. */
-  async separate(pairs: readonly (readonly [number, number])[]): Promise<LiftFault> {
+  async cutLinks(pairs: readonly (readonly [number, number])[]): Promise<LiftFault> {
     const bothWays = pairs.flatMap(([one, other]) => [
       [one, other] as const,
       [other, one] as const,
@@ -154,16 +154,16 @@ export class Netlab {
 
   /** Drops all packets to this host. */
   async deafen(host: number): Promise<LiftFault> {
-    return await this.dropOneWay(this.#others(host), [host]);
+    return await this.dropOneWay(this.#otherHosts(host), [host]);
   }
 
   /** Drops all packets from this host. */
   async mute(host: number): Promise<LiftFault> {
-    return await this.dropOneWay([host], this.#others(host));
+    return await this.dropOneWay([host], this.#otherHosts(host));
   }
 
   /** Randomly drops, corrupts or duplicates packets to a host. */
-  async disturb(noise: Noise): Promise<LiftFault> {
+  async addNoise(noise: Noise): Promise<LiftFault> {
     this.#noises.push(noise);
     await this.#applyNoises();
     return async () => {
@@ -188,9 +188,15 @@ export class Netlab {
       '1000000',
     ];
     const device = ['dev', portOf(host), 'root'];
-    await this.#onSwitch('tc', 'qdisc', 'replace', ...device, ...tokenBucket(bytesPerSecond, 1600));
+    await this.#runOnSwitch(
+      'tc',
+      'qdisc',
+      'replace',
+      ...device,
+      ...tokenBucket(bytesPerSecond, 1600),
+    );
     return async () => {
-      await this.#onSwitch(
+      await this.#runOnSwitch(
         'tc',
         'qdisc',
         'replace',
@@ -223,15 +229,15 @@ export class Netlab {
 
   /** Disconnects this host from the switch. */
   async unplug(host: number): Promise<LiftFault> {
-    await this.#onSwitch('ip', 'link', 'set', portOf(host), 'down');
+    await this.#runOnSwitch('ip', 'link', 'set', portOf(host), 'down');
     return async () => {
-      await this.#onSwitch('ip', 'link', 'set', portOf(host), 'up');
+      await this.#runOnSwitch('ip', 'link', 'set', portOf(host), 'up');
     };
   }
 
   async traffic(): Promise<Traffic> {
-    const bySender = readCounters(
-      await this.#onSwitch('nft', '-j', 'list', 'set', 'bridge', 'traffic', 'sent'),
+    const bySender = parseCounters(
+      await this.#runOnSwitch('nft', '-j', 'list', 'set', 'bridge', 'traffic', 'sent'),
     );
     const sent = (host: number, protocol: string): TrafficCount =>
       bySender.get(`${portOf(host)} ${protocol}`) ?? { packets: 0, bytes: 0 };
@@ -246,7 +252,7 @@ export class Netlab {
    */
   async powerCycle(host: number): Promise<void> {
     // Unplug first, so that the dying connections can't send anything.
-    await this.#onSwitch('ip', 'link', 'del', portOf(host));
+    await this.#runOnSwitch('ip', 'link', 'del', portOf(host));
     removeNamespaces([this.#namespaceOf(host)]);
     await this.#connect([host]);
   }
@@ -257,14 +263,14 @@ export class Netlab {
     await command(['ip', 'netns', 'add', switchName]);
     // Turn spanning tree off, so that ports forward immediately. `addrgenmode none` gives an
     // interface no IPv6 address, which avoids IPv6's background traffic.
-    const bridge = [
+    const bridgeLines = [
       'link set lo up',
       'link add br0 type bridge stp_state 0 forward_delay 0',
       'link set br0 addrgenmode none up',
     ];
     await command(
       ['ip', '-n', switchName, '-batch', '-'],
-      bridge.map((line) => `${line}\n`).join(''),
+      bridgeLines.map((line) => `${line}\n`).join(''),
     );
     await this.#connect(this.#hosts());
     await this.#loadRules(`${dropRules([])}${trafficRules(this.hostCount)}`);
@@ -275,22 +281,22 @@ export class Netlab {
    */
   async #connect(hosts: readonly number[]): Promise<void> {
     const switchName = this.#switchName();
-    const lines = (lineOf: (host: number) => string): string =>
+    const linePerHost = (lineOf: (host: number) => string): string =>
       hosts.map((host) => `${lineOf(host)}\n`).join('');
     await command(
       ['ip', '-batch', '-'],
-      lines((host) => `netns add ${this.#namespaceOf(host)}`),
+      linePerHost((host) => `netns add ${this.#namespaceOf(host)}`),
     );
     await command(
       ['ip', '-batch', '-'],
-      lines(
+      linePerHost(
         (host) =>
           `link add eth0 netns ${this.#namespaceOf(host)} type veth peer name ${portOf(host)} netns ${switchName}`,
       ),
     );
     await command(
       ['ip', '-n', switchName, '-batch', '-'],
-      lines((host) => `link set ${portOf(host)} master br0 addrgenmode none up`),
+      linePerHost((host) => `link set ${portOf(host)} master br0 addrgenmode none up`),
     );
     for (const host of hosts) {
       const hostLines = [
@@ -334,7 +340,7 @@ export class Netlab {
     await command(['ip', 'netns', 'exec', this.#switchName(), 'nft', '-f', '-'], rules);
   }
 
-  #onSwitch(...args: string[]): Promise<string> {
+  #runOnSwitch(...args: string[]): Promise<string> {
     return command(['ip', 'netns', 'exec', this.#switchName(), ...args]);
   }
 
@@ -342,16 +348,16 @@ export class Netlab {
     return Array.from({ length: this.hostCount }, (_, i) => i + 1);
   }
 
-  #others(host: number): number[] {
+  #otherHosts(host: number): number[] {
     return this.#hosts().filter((other) => other !== host);
   }
 
   #namespaceOf(host: number): string {
-    return `${this.#prefix}-${host}`;
+    return `${this.#namePrefix}-${host}`;
   }
 
   #switchName(): string {
-    return `${this.#prefix}-switch`;
+    return `${this.#namePrefix}-switch`;
   }
 
   #allNamespaces(): string[] {
@@ -362,7 +368,7 @@ export class Netlab {
   }
 }
 
-function namePrefix(): string {
+function newNamePrefix(): string {
   return `quorate-${process.pid}-${randomBytes(3).toString('hex')}`;
 }
 

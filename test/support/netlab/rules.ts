@@ -62,7 +62,7 @@ export function noiseRules(noises: readonly Noise[]): string {
   const chains = [...new Set(noises.map(({ to }) => to))].map((to) => [
     `  chain to_${to} {`,
     `    type filter hook egress device "${portOf(to)}" priority 0;`,
-    ...noises.filter((noise) => noise.to === to).flatMap((noise) => noiseRulesOf(noise)),
+    ...noises.filter((noise) => noise.to === to).flatMap((noise) => ruleLinesOf(noise)),
     '  }',
   ]);
   return [
@@ -84,11 +84,11 @@ export function noiseRules(noises: readonly Noise[]): string {
 const DAMAGE_BIT_OFFSETS = [96, 400, 640];
 
 /** The IP protocol number of VRRP, which keepalived uses. Random faults affect its packets too. */
-const VRRP = 112;
+const VRRP_PROTOCOL = 112;
 
-function noiseRulesOf({ to, kind, percent }: Noise): string[] {
+function ruleLinesOf({ to, kind, percent }: Noise): string[] {
   const matchRandomly = (matchPercent: number): string =>
-    `    ip protocol { tcp, udp, ${VRRP} } numgen random mod 1000 < ${Math.round(matchPercent * 10)}`;
+    `    ip protocol { tcp, udp, ${VRRP_PROTOCOL} } numgen random mod 1000 < ${Math.round(matchPercent * 10)}`;
   if (kind === 'loss') return [`${matchRandomly(percent)} drop`];
   if (kind === 'duplicates') return [`${matchRandomly(percent)} dup to "${portOf(to)}"`];
   return DAMAGE_BIT_OFFSETS.map(
@@ -132,7 +132,7 @@ interface ElementJson {
 }
 
 /** Parses the output of `nft -j list set`. Returns the counters by element, such as `p1 udp`. */
-export function readCounters(json: string): ReadonlyMap<string, TrafficCount> {
+export function parseCounters(json: string): ReadonlyMap<string, TrafficCount> {
   const { nftables } = JSON.parse(json) as {
     readonly nftables: readonly { readonly set?: { readonly elem?: readonly ElementJson[] } }[];
   };

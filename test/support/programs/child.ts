@@ -63,7 +63,7 @@ export function startProgram(
 }
 
 /** Starts capturing stdout and stderr. Returns a function that gives the output so far. */
-export function outputOf(child: ChildProcess): () => string {
+export function captureOutput(child: ChildProcess): () => string {
   let output = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream?.on('data', (bytes) => (output += bytes));

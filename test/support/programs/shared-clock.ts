@@ -7,6 +7,6 @@ export function sharedNowMs(): number {
 }
 
 /** Converts a wall-clock time to this clock, assuming the wall clock hasn't been set since. */
-export function sharedMsOf(wallClockMs: number): number {
+export function wallToSharedMs(wallClockMs: number): number {
   return wallClockMs + (sharedNowMs() - Date.now());
 }

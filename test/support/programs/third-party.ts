@@ -3,11 +3,11 @@
 
 import { spawnSync } from 'node:child_process';
 import { PATH_WITH_SBIN as PATH } from '../vitest/requirements.ts';
-import { outputOf, startProgram } from './child.ts';
+import { captureOutput, startProgram } from './child.ts';
 
 /** Runs a program until the test ends. Returns a function that gives its output so far. */
 export function startThirdParty(program: string, args: readonly string[]): () => string {
-  return outputOf(startProgram(program, args, { env: { PATH } }));
+  return captureOutput(startProgram(program, args, { env: { PATH } }));
 }
 
 /** Runs a program to completion. Returns its exit code, and its stdout followed by its stderr. */

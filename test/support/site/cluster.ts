@@ -22,12 +22,16 @@ export async function startCluster(hosts: readonly Host[], settings?: Settings):
  *   heartbeats.
  */
 export async function untilHealthy(hosts: readonly Host[]): Promise<void> {
-  const wanted = hosts.map(({ name, ip }) => `${name} ${isIPv6(ip) ? `[${ip}]` : ip}:7946`).sort();
+  const expectedMembers = hosts
+    .map(({ name, ip }) => `${name} ${isIPv6(ip) ? `[${ip}]` : ip}:7946`)
+    .sort();
   const check = async (host: Host): Promise<void> => {
     const alive = (await host.agent.members()).filter(({ state }) => state === 'alive');
     const { state, quorum, problems } = await host.agent.status();
     const context = [host.name, ...problems.map(({ message }) => message)].join(': ');
-    expect(alive.map(({ name, address }) => `${name} ${address}`).sort(), context).toEqual(wanted);
+    expect(alive.map(({ name, address }) => `${name} ${address}`).sort(), context).toEqual(
+      expectedMembers,
+    );
     if (state === 'gossip-only') return;
     expect(state, context).toBe('quorate');
     expect(quorum?.acking, context).toBe(Math.max(3, quorum?.voters ?? 0));

@@ -16,10 +16,10 @@ export class Container extends Host {
   readonly #host: Host;
   readonly #published: readonly string[];
   /** The functions that remove the host's current port forwarding rules. */
-  readonly #forwardings: LiftFault[] = [];
+  readonly #forwardingRemovers: LiftFault[] = [];
 
   private constructor(host: Host, number: number, published: readonly string[]) {
-    super(host.lab, number);
+    super(host.site, number);
     this.name = host.name;
     this.ip = host.ip;
     this.#host = host;
@@ -29,7 +29,7 @@ export class Container extends Host {
   /** Creates a container on `host`, without starting its agent. */
   static async on(host: Host, options: ContainerOptions = {}): Promise<Container> {
     const { published = ['tcp', 'udp'], hasRandomPorts = false } = options;
-    const container = new Container(host, await host.lab.net.addContainer(host.number), published);
+    const container = new Container(host, await host.site.net.addContainer(host.number), published);
     await host.run('ip address add 172.17.0.1/16 dev docker0');
     await host.masquerade('ip saddr 172.17.0.0/16', hasRandomPorts ? 'random' : '');
     await container.#attach('172.17.0.2');
@@ -50,10 +50,10 @@ export class Container extends Host {
   async #attach(internalIp: string): Promise<void> {
     await this.loseAddress();
     await this.run(`ip address add ${internalIp}/16 dev eth0; ip route add default via 172.17.0.1`);
-    for (const lift of this.#forwardings.splice(0)) await lift();
+    for (const lift of this.#forwardingRemovers.splice(0)) await lift();
     for (const protocol of this.#published) {
       const match = `ip daddr ${this.ip} ${protocol} dport 7946`;
-      this.#forwardings.push(await this.#host.forward(match, internalIp));
+      this.#forwardingRemovers.push(await this.#host.forward(match, internalIp));
     }
   }
 }

@@ -11,7 +11,7 @@ import { command, type LiftFault, type Netlab } from '../netlab/index.ts';
 export const ROUTER_IP = '10.77.0.254';
 
 /** What all hosts of a site share: the network, the agents' processes and the cluster's key. */
-interface Lab {
+interface SiteResources {
   readonly net: Netlab;
   readonly fleet: Fleet;
   readonly keyFile: string;
@@ -21,7 +21,7 @@ interface Lab {
 export type Settings = Readonly<Record<string, string>>;
 
 export class Host {
-  readonly lab: Lab;
+  readonly site: SiteResources;
   /** The host's number in the `Netlab`. */
   readonly number: number;
   readonly stateDir: string;
@@ -45,13 +45,13 @@ export class Host {
    */
   #tableCount = 0;
 
-  constructor(lab: Lab, number: number) {
-    this.lab = lab;
+  constructor(site: SiteResources, number: number) {
+    this.site = site;
     this.number = number;
     this.name = `h${number}`;
-    this.ip = lab.net.addressOf(number);
-    this.stateDir = lab.fleet.newStateDir(this.name);
-    this.#settings = { join: '10.77.0.1,10.77.0.2,10.77.0.3', 'key-file': lab.keyFile };
+    this.ip = site.net.addressOf(number);
+    this.stateDir = site.fleet.newStateDir(this.name);
+    this.#settings = { join: '10.77.0.1,10.77.0.2,10.77.0.3', 'key-file': site.keyFile };
   }
 
   /** The agent that was started last. */
@@ -67,7 +67,7 @@ export class Host {
    */
   async start(settings: Settings = {}): Promise<void> {
     this.launch(settings);
-    await this.lab.fleet.waitForSocket(this.agent);
+    await this.site.fleet.waitForSocket(this.agent);
   }
 
   /** Like `start`, but doesn't wait for the agent. Use this if the agent is expected to fail. */
@@ -76,7 +76,7 @@ export class Host {
     const flags = Object.entries(this.#settings).map(([flag, value]) => `--${flag}=${value}`);
     const via = [...this.#commandPrefix(), ...this.via];
     const { name, stateDir } = this;
-    this.#agents.push(this.lab.fleet.launch({ name, stateDir, flags, via, bind: '' }));
+    this.#agents.push(this.site.fleet.launch({ name, stateDir, flags, via, bind: '' }));
   }
 
   /** Deletes the agent's state directory, as if the host had been reinstalled. */
@@ -89,7 +89,7 @@ export class Host {
    */
   async quorate(...words: readonly string[]): Promise<string> {
     const via = [...this.#commandPrefix(), 'env', `QUORATE_SOCKET=${this.agent.socketPath}`];
-    const { stdout, stderr } = await this.lab.fleet.run(words, via);
+    const { stdout, stderr } = await this.site.fleet.run(words, via);
     return stdout + stderr;
   }
 
@@ -105,7 +105,7 @@ export class Host {
 
   /** Waits for the agent to exit, and returns what it has printed. */
   async outputAtExit(): Promise<string> {
-    const { stdout, stderr } = await this.lab.fleet.waitForExit(this.agent);
+    const { stdout, stderr } = await this.site.fleet.waitForExit(this.agent);
     return stdout + stderr;
   }
 
@@ -125,7 +125,7 @@ export class Host {
    * script can write to the real machine's files.
    */
   run(script: string): Promise<string> {
-    return command([...this.lab.net.onHost(this.number), 'sh', '-ec', script]);
+    return command([...this.site.net.onHost(this.number), 'sh', '-ec', script]);
   }
 
   /** Removes the IPv4 addresses of eth0. */
@@ -199,11 +199,11 @@ export class Host {
       'nsswitch.conf': ['hosts: files dns'],
     };
     const mounts = Object.entries(files).map(([name, lines]) => {
-      const path = this.lab.fleet.newPath(name);
+      const path = this.site.fleet.newPath(name);
       writeFileSync(path, `${lines.join('\n')}\n`);
       return `mount --bind '${path}' /etc/${name}`;
     });
     const script = [...mounts, 'exec "$@"'].join('\n');
-    return [...this.lab.net.onHost(this.number), 'unshare', '--mount', 'sh', '-ec', script, 'sh'];
+    return [...this.site.net.onHost(this.number), 'unshare', '--mount', 'sh', '-ec', script, 'sh'];
   }
 }

@@ -6,8 +6,8 @@ import type { LiftFault } from '../netlab/index.ts';
 import { Host } from './host.ts';
 
 export class Router extends Host {
-  readonly #zoneFile = this.lab.fleet.newPath('zone');
-  readonly #pidFile = this.lab.fleet.newPath('dnsmasq.pid');
+  readonly #zoneFile = this.site.fleet.newPath('zone');
+  readonly #pidFile = this.site.fleet.newPath('dnsmasq.pid');
 
   /**
    * Makes `NAME.test` resolve to each record's `ip`, replacing all earlier records. The first call
@@ -16,9 +16,11 @@ export class Router extends Host {
   async serveNames(records: readonly Pick<Host, 'name' | 'ip'>[]): Promise<void> {
     writeFileSync(this.#zoneFile, records.map(({ name, ip }) => `${ip} ${name}.test\n`).join(''));
     // We needn't stop dnsmasq, because `Netlab.close` kills all processes on the hosts.
-    const start = `dnsmasq --conf-file=/dev/null --no-resolv --no-hosts --local=/#/ --user=root \
+    const startCommand = `dnsmasq --conf-file=/dev/null --no-resolv --no-hosts --local=/#/ --user=root \
       --log-facility=/dev/null --addn-hosts='${this.#zoneFile}' --pid-file='${this.#pidFile}'`;
-    await this.run(existsSync(this.#pidFile) ? `kill -HUP $(cat '${this.#pidFile}')` : start);
+    await this.run(
+      existsSync(this.#pidFile) ? `kill -HUP $(cat '${this.#pidFile}')` : startCommand,
+    );
   }
 
   /** Forwards each new connection on port 7946 to a random one of these hosts. */

@@ -18,24 +18,38 @@ export function requirementTags(): TestTagDefinition[] {
   const addresses = Object.values(networkInterfaces()).flat();
   const hostsObstacle = netlabObstacle();
   return [
-    tag('root', 'root', isRoot),
-    tag('mounts', 'root and mount namespaces', isRoot && succeeds('unshare --mount true')),
-    tag('cgroups', 'root and writable cgroups', isRoot && succeeds(TRY_CGROUP)),
-    tag('limits', 'root and cgroups of version 1', succeeds('test -w /sys/fs/cgroup/memory/tasks')),
-    tag('hosts', `network namespaces (${hostsObstacle})`, hostsObstacle === null),
-    tag('time-namespaces', 'root and time namespaces', succeeds('unshare --time --fork true')),
-    tag('user-namespaces', 'user namespaces', succeeds('unshare -rpf --mount-proc true')),
-    tag(
+    defineTag('root', 'root', isRoot),
+    defineTag('mounts', 'root and mount namespaces', isRoot && succeeds('unshare --mount true')),
+    defineTag('cgroups', 'root and writable cgroups', isRoot && succeeds(TRY_CGROUP)),
+    defineTag(
+      'limits',
+      'root and cgroups of version 1',
+      succeeds('test -w /sys/fs/cgroup/memory/tasks'),
+    ),
+    defineTag('hosts', `network namespaces (${hostsObstacle})`, hostsObstacle === null),
+    defineTag(
+      'time-namespaces',
+      'root and time namespaces',
+      succeeds('unshare --time --fork true'),
+    ),
+    defineTag('user-namespaces', 'user namespaces', succeeds('unshare -rpf --mount-proc true')),
+    defineTag(
       'ipv6',
       'the address ::1',
       addresses.some((entry) => entry?.address === '::1'),
     ),
-    tag('no-agent', 'a machine without a running agent', isAbsent('/run/quorate/quorate.sock')),
-    tag('other-users', 'root and setpriv', isRoot && succeeds('setpriv --reuid=nobody true')),
-    tag('pam-systemd', 'pam_systemd', withoutSessions() !== ''),
-    tag('perl', 'Perl with Time::HiRes', succeeds('perl -MTime::HiRes -e 1')),
-    tag('chromium', 'Chromium', findChromium() !== null),
-    ...PROGRAMS.map((name) => tag(name, `the program ${name}`, succeeds(`command -v ${name}`))),
+    defineTag(
+      'no-agent',
+      'a machine without a running agent',
+      isAbsent('/run/quorate/quorate.sock'),
+    ),
+    defineTag('other-users', 'root and setpriv', isRoot && succeeds('setpriv --reuid=nobody true')),
+    defineTag('pam-systemd', 'pam_systemd', withoutSessions() !== ''),
+    defineTag('perl', 'Perl with Time::HiRes', succeeds('perl -MTime::HiRes -e 1')),
+    defineTag('chromium', 'Chromium', findChromium() !== null),
+    ...PROGRAMS.map((name) =>
+      defineTag(name, `the program ${name}`, succeeds(`command -v ${name}`)),
+    ),
   ];
 }
 
@@ -64,7 +78,7 @@ const TRY_CGROUP =
   'trial=$(findmnt -nfo TARGET -t cgroup2) && trial=$trial/quorate-trial-$$ && mkdir "$trial" && rmdir "$trial"';
 
 /** Defines a tag whose tests are skipped unless `isMet`. `needs` is the reason that is printed. */
-function tag(name: string, needs: string, isMet: boolean): TestTagDefinition {
+function defineTag(name: string, needs: string, isMet: boolean): TestTagDefinition {
   return { name, description: needs, ...(!isMet && { skip: true }) };
 }
 

@@ -87,7 +87,7 @@ function commandFor(file: string, task: TestSuite | TestCase): string {
  */
 function describeError({ name = 'Error', message, diff, stacks = [], cause }: TestError): string {
   const frame = stacks.find(({ file }) => !/node_modules|^node:/.test(file));
-  const place = frame && `  at ${relative(process.cwd(), frame.file)}:${frame.line}`;
-  const origin = cause?.message && describeError(cause);
-  return [`${name}: ${message}`, place, diff, origin].filter(Boolean).join('\n');
+  const location = frame && `  at ${relative(process.cwd(), frame.file)}:${frame.line}`;
+  const causeText = cause?.message && describeError(cause);
+  return [`${name}: ${message}`, location, diff, causeText].filter(Boolean).join('\n');
 }

@@ -6,7 +6,7 @@ import { EXIT, Failure } from '../../../cli/failure.ts';
 import { withAgent } from '../../../cli/find-agent.ts';
 import { type Io, jsonLine } from '../../../cli/output.ts';
 import type { CommandLine } from '../../../cli/parse.ts';
-import { withSocket } from '../../../cli/socket-in-hints.ts';
+import { withSocketFlag } from '../../../cli/socket-in-hints.ts';
 import { LEADER_LOCK } from '../../../quorum/cluster-state-types.ts';
 import { readCluster, readReportsWithOutput } from '../../../services/manage/read-cluster.ts';
 import {
@@ -34,11 +34,13 @@ export async function describe(
   }));
 
   const descriptions: Description[] = [];
-  const host = hostDescription(name, answers);
-  if (host !== null) descriptions.push(host);
+  const hostMatch = hostDescription(name, answers);
+  if (hostMatch !== null) descriptions.push(hostMatch);
   // A lock or service may have the same name as a host. In that case, we describe both.
   const isLock = name !== LEADER_LOCK && answers.locks.some((lock) => lock.name === name);
-  if (host === null || isLock) descriptions.push(await workDescription(args, io, name, answers));
+  if (hostMatch === null || isLock) {
+    descriptions.push(await serviceOrLockDescription(args, io, name, answers));
+  }
 
   if (isJson) {
     // We merge the descriptions into one object. If both have a field, the host's value wins.
@@ -51,7 +53,7 @@ export async function describe(
     io.out.write(jsonLine(Object.assign({}, ...documents.toReversed())));
   } else {
     const texts = descriptions.map((description) => descriptionText(io, description));
-    io.out.write(withSocket(args.socket, texts.join('\n')));
+    io.out.write(withSocketFlag(args.socket, texts.join('\n')));
   }
   return EXIT.done;
 }
@@ -60,7 +62,7 @@ export async function describe(
  * Describes the service or lock that `query` names. A service can also be given by its address.
  * Throws a Failure if nothing matches.
  */
-async function workDescription(
+async function serviceOrLockDescription(
   args: CommandLine,
   io: Io,
   query: string,
