@@ -1,5 +1,6 @@
-// The interfaces through which the driver (driver.ts) reaches the outside world. The agent
-// implements them with real sockets, files and clocks, and the simulator with fake ones.
+// The interfaces through which the driver (driver.ts) connects the protocol's state machine to the
+// outside world. The agent implements them with real sockets, files and clocks, and the simulator
+// with fake ones.
 
 import type { Address, DurableState, Effect, MonotonicMs } from '../quorum/index.ts';
 
@@ -10,9 +11,9 @@ export interface Clock {
   /** Returns the monotonic time. */
   nowMs(): MonotonicMs;
   /**
-   * Returns the milliseconds since boot, including time spent suspended. It has a resolution of
-   * 10 ms on Linux, and equals `nowMs` elsewhere. A lease expires as soon as either clock says so
-   * (R1 in quorum/RULES.md). Timeouts only use `nowMs`.
+   * Returns the milliseconds since boot, including time spent suspended. This clock has a
+   * resolution of 10 ms on Linux, and equals `nowMs` elsewhere. A lease expires as soon as it has
+   * run out by either `nowMs` or `bootMs` (R1 in quorum/RULES.md). Timeouts only use `nowMs`.
    */
   bootMs(): number;
   /** Converts a monotonic instant to Unix time, according to this host's current wall clock. */
@@ -37,7 +38,7 @@ export interface Store {
 export interface Workloads {
   /**
    * Stops all workloads, and calls `onEnded(true)` once they are dead. If any is still alive after
-   * `stopMs` plus a second, it first calls `onEnded(false)`.
+   * `stopMs` plus a second, this calls `onEnded(false)`, and keeps waiting.
    */
   stop(request: StopRequest, onEnded: (areDead: boolean) => void): void;
 }
