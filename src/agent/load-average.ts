@@ -7,15 +7,16 @@ import type { AgentContext } from './context.ts';
 const SAMPLE_EVERY_MS = 5000;
 
 /**
- * Reports the one-minute load average to the protocol, in percent per core. Repeats every five
- * seconds until the agent ends.
+ * Passes the one-minute load average to the protocol's state machine, as a percentage of the number
+ * of cores. Repeats every five seconds until the agent ends.
  */
 export function startSamplingLoad({
   command,
   after,
 }: Pick<AgentContext, 'command' | 'after'>): void {
-  // We count all of the machine's cores, because the load average covers them all, even inside a
-  // container. If we counted only ours, an agent pinned to one core could look overloaded.
+  // The load average covers all of the machine's cores, even inside a container, so we count them
+  // all. If we counted only the cores that we may use, an agent pinned to one core could look
+  // overloaded.
   const coreCount = Math.max(1, cpus().length);
   const sample = (): void => {
     const [lastMinute = 0] = loadavg();

@@ -1,10 +1,5 @@
-// Ends an agent. That happens in three ways:
-//
-// - `stop`: the agent is asked to stop.
-// - `exit`: the *node* (the protocol's state machine) decides to exit.
-// - `crash`: we hit a bug.
-//
-// In each case, the work under our lease is told to stop before the process ends.
+// In each case, the *workloads* (the commands and services that run under our lease) are told to
+// stop before the process ends.
 
 import type { AgentExit } from '../base/errors.ts';
 import { settingHint } from '../base/setting-hint.ts';
@@ -17,8 +12,8 @@ import type { Lifetime } from './lifetime.ts';
 import { OWN_DIRECTORY_HINT } from './state/identity.ts';
 
 /**
- * How long the node may take to stop, on top of the workloads' `stopMs`. After that we exit anyway,
- * and our peers will notice the silence.
+ * How long the node may take to stop, on top of the time allowed for stopping the workloads
+ * (`Timings.stopMs`). After that we exit anyway, and our peers will notice the silence.
  */
 const STOP_TIMEOUT_MS = 5000;
 const STOP_OVERDUE_LOG_FIELDS = {

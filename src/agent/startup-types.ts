@@ -28,8 +28,8 @@ export interface ApiServers {
   /** The API's TCP addresses, keyed by the name of their setting. */
   readonly listeners: Readonly<Record<string, Address>>;
   /**
-   * Moves the TCP listeners to the addresses in `options`. If that fails, it keeps the old
-   * listeners and throws an OperationalError.
+   * Moves the TCP listeners to the addresses in `options`, and then replaces the hooks. If the move
+   * fails, it keeps the old listeners and throws an OperationalError.
    */
   reload(options: AgentOptions): Promise<void>;
   close(): Promise<void>;

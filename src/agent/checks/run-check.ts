@@ -12,8 +12,8 @@ export interface CheckFailure {
   /** Why the check failed. This text is shown on all hosts. */
   readonly reason: string;
   /**
-   * The last lines within the first 8 KiB of the command's output. They may contain secrets, so
-   * only this host's admins get to see them.
+   * The command's last few lines of output, of which we only capture the first 8 KiB. The lines may
+   * contain secrets, so only this host's admins get to see them.
    */
   readonly output: readonly string[];
 }
@@ -119,9 +119,9 @@ function startHttpCheck(url: string, timeoutMs: number): CheckRun {
 }
 
 /**
- * Waits for the outcome of a network check. The listeners added by `addListeners` report it through
- * `settle`: null for success, or the reason for a failure. An earlier error, close or timeout also
- * fails the check.
+ * Waits for the outcome of a network check. `addListeners` must arrange a call to `settle`, with
+ * null for success or with the reason for a failure. The check also fails if the stream has an
+ * error, closes or times out before that call.
  */
 function watchNetworkCheck(
   stream: Duplex | Writable,

@@ -15,8 +15,8 @@ export class LastFence {
   #leaseStartEvent: LoggedEvent | null = null;
 
   /**
-   * The Unix time of the last fence, or 0 if we know of none. If a run couldn't record its fence,
-   * we use the time of the first event that we see from a later run.
+   * The Unix time of the last fence, or 0 if we know of no fence. If a run couldn't record its
+   * fence, we use the time of the first event that we see from a later run.
    */
   get timeMs(): number {
     return this.#timeMs;

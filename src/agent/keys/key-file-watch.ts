@@ -1,13 +1,13 @@
 // Polls the key file that the operator provided. What we do with it depends on the kind of agent.
 //
-// A gossip-only agent *follows* the file: whenever the file changes, its keys replace the agent's.
-// Such an agent has nowhere to store keys. If it took one from a peer or an operator, it would lose
-// that key at its next restart, and be locked out.
+// A gossip-only agent has no state directory. If it took a key from a peer or from `quorate key
+// add`, it would lose that key at its next restart, and be locked out. So such an agent *follows*
+// the file: whenever the file changes, the file's keys replace the agent's.
 //
 // Other agents copy the keys into their state directory at the first start, and only fall back on
 // the file if they lose that copy. But the file may still hold a key that an operator has replaced,
-// perhaps after a leak. The agent can't write to the file, so it reports the leftover key as a
-// problem.
+// perhaps after a leak, and falling back would mean trusting that key again. The agent can't write
+// to the file, so it reports the leftover key as a problem.
 
 import { stat } from 'node:fs/promises';
 import { OperationalError } from '../../base/errors.ts';
@@ -45,9 +45,9 @@ export class KeyFileWatch {
   }
 
   /**
-   * Reads the file if it has changed or `#unusableProblem` is set, and schedules the next poll. We
-   * check with an asynchronous `stat` first, because the read is synchronous: a hung file server
-   * would stall the agent.
+   * Reads the file if it has changed, or if we follow it and it was unusable. Then schedules the
+   * next poll. The read is synchronous, so a hung file server would stall the agent. That is why we
+   * first look for a change with an asynchronous `stat`.
    */
   async poll(): Promise<void> {
     const fingerprint = await stat(this.#deps.path).then(
@@ -73,7 +73,10 @@ export class KeyFileWatch {
     }
   }
 
-  /** Returns a problem if the file has a key that we don't accept, except after a rotation. */
+  /**
+   * Returns a problem if the file has a key that we don't accept, unless our current key came from
+   * a rotation (`quorate key rotate`).
+   */
   #leftoverProblem(): Problem | null {
     const { path, manager } = this.#deps;
     const { keyring } = manager;

@@ -2,7 +2,9 @@
 // there before it takes effect, so that a restart doesn't lose a key that is in use. If the write
 // fails, the change is abandoned, except in `followCluster`.
 //
-// network/encryption/keyring.ts defines the kinds of keys: offered, pending, retired and shared.
+// A new key comes either from a *rotation*, in which an agent generates the key and passes it to
+// the others, or from an operator who adds it to each host *by hand*, for example after a leak.
+// network/encryption/keyring.ts has the details.
 
 import { OperationalError } from '../../base/errors.ts';
 import {
@@ -60,10 +62,11 @@ export class KeyManager {
 
   /**
    * Adds the new key of a rotation, which expires unless the cluster chooses it. Throws
-   * `key-refused` while a key that was added by hand is pending.
+   * `key-refused` if an operator has added a key by hand that we haven't switched to yet.
    *
-   * `receivedUnder` is the key that we were using when we got the new one. If we have switched keys
-   * since, we ignore the new key, because `receivedUnder` may have leaked.
+   * `requestKey` is the key that we were encrypting with when we fetched or generated `key`. If we
+   * have switched keys since, `requestKey` may have leaked and `key` may come from an attacker, so
+   * we ignore `key`.
    */
   async receive(key: Key, receivedUnder: Key): Promise<void> {
     await this.#update((keyring) => {
@@ -75,8 +78,8 @@ export class KeyManager {
         );
       }
       if (keyring.first.key !== receivedUnder) return keyring;
-      // If an operator has replaced a key by hand, it may have leaked. Drop it first, or its holder
-      // could ask us for the new key.
+      // If an operator has replaced a key by hand, the old key may have leaked. Drop the old key
+      // first, or an attacker could use it to ask us for the new key.
       const { replacedByHand } = keyring;
       const trusted = replacedByHand === undefined ? keyring : keyring.drop(replacedByHand.id);
       return withKey(trusted, Keyring.offer(key, Date.now()));
@@ -92,8 +95,9 @@ export class KeyManager {
   }
 
   /**
-   * Switches to the cluster's key by applying `transform`. The switch takes effect even if it can't
-   * be saved, because the cluster state will name the key again after a restart.
+   * Switches to the key that the voters have agreed on, by applying `transform`. The switch takes
+   * effect even if it can't be saved, because after a restart we learn again which key the voters
+   * chose.
    */
   async followCluster(transform: (keyring: Keyring) => Keyring): Promise<void> {
     await this.#update(transform, 'the cluster state names it', { mustBeWritten: false });
@@ -110,8 +114,8 @@ export class KeyManager {
   }
 
   /**
-   * Replaces our keys with those of a key file. A key without a `sinceMs` keeps the one that we
-   * have for it, or else gets the current time.
+   * Replaces our keys with those of a key file. If the file doesn't say when a key was added
+   * (`sinceMs`), we keep the time that we already have for that key, or else use the current time.
    */
   async replace({ all }: Keyring): Promise<void> {
     await this.#update((keyring) => {

@@ -1,8 +1,9 @@
-// The problems that `quorate status` shows when a key change goes wrong or is left unfinished.
-// key-rotation.ts explains the two kinds of change: a rotation, and a change by hand.
+// The problems that `quorate status` shows when a key change goes wrong or is left unfinished. In a
+// *rotation*, the agents offer the new key to each other. In a change *by hand*, an operator copies
+// the key to each host (see key-rotation.ts).
 //
 // A host that lacks a key may have been forgotten, or may be an intruder that is being locked out.
-// We can't tell, so no hint suggests copying the key to it.
+// We can't tell which, so no hint suggests copying the key to that host.
 
 import { shortListOf } from '../../base/pure/text.ts';
 import { keyIdText } from '../../network/encryption/index.ts';
