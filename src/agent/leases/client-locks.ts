@@ -1,8 +1,10 @@
-// Requests and releases locks for the clients of registry.ts, by sending commands to the *core*,
+// Requests and releases locks for the clients of registry.ts, by sending commands to the *node*,
 // the protocol's state machine (R8 in quorum/RULES.md). Before releasing a lock, the caller must
 // make sure that the client's work has ended.
 //
-// A periodic job's lock has a *gate* (start-gate.ts), which can delay the request and the release.
+// A periodic job's lock has a *gate* (start-gate.ts). Before the job starts, the gate *commits*: it
+// records the run in the cluster state, so that no other host repeats it. The gate can delay both
+// the request and the release.
 
 import type { Refusal } from '../../base/pure/refusal.ts';
 import { FIRST_INNER_REQUEST, FIRST_PROGRAM_REQUEST } from '../../quorum/index.ts';
@@ -31,23 +33,25 @@ export class ClientLocks {
 
   /**
    * Requests the client's lock, unless the client already has a request or may not have the lock
-   * now. Returns null, or a refusal if the lock is in use with a different number of slots.
+   * now. Returns null, or a refusal if the lock is in use with a different number of slots (holders
+   * allowed at once).
    *
-   * `isInner` marks an *inner request*: one that a job running here may be waiting for. The voters
-   * serve it even if this host is drained (R8).
+   * The voters normally give no locks to a host that an operator has drained. But a job that is
+   * still running there may need another lock to finish. `isInner` marks such an *inner request*,
+   * which the voters serve anyway (R8).
    */
   request(client: RegisteredClient, isInner: boolean): Refusal {
-    // The request's number shows whether it is inner. So to change that, we withdraw the request
-    // and make a new one.
+    // Inner requests have their own range of numbers. So to change whether a request is inner, we
+    // withdraw it and make a new one.
     if (client.phase === 'waiting' && hasInnerRequest(client) !== isInner) this.release(client);
     if (client.lock === null || client.requestNumber !== null) return null;
     if (!client.mayHold() || this.whyGateClosed(client) !== null) return null;
 
-    // The core checks the number of slots synchronously, so this is set before `command` returns.
+    // The node checks the number of slots synchronously, so this is set before `command` returns.
     let slotCountRefusal: string | null = null;
     this.#requestCount += 1;
     // Clients that don't report when their work ends, such as unprivileged programs, get their own
-    // range of numbers. That lets the voters keep them from crowding out services.
+    // range of numbers. The voters limit the requests in that range, to leave room for services.
     const firstOrdinaryNumber = client.reportsEnd ? 0 : FIRST_PROGRAM_REQUEST;
     const number = this.#requestCount + (isInner ? FIRST_INNER_REQUEST : firstOrdinaryNumber);
     client.requestNumber = number;
@@ -68,8 +72,8 @@ export class ClientLocks {
   }
 
   /**
-   * Takes the request away from the client, so that the lock can't be granted to it again. Returns
-   * a function that releases the lock in the core.
+   * Makes the client forget its request, so that we can't grant it the lock again. Returns a
+   * function that releases the lock in the node.
    *
    * If the client's gate has committed to the work, that function may call the gate first:
    *

@@ -35,8 +35,8 @@ export class NodeSnapshot {
   }
 
   /**
-   * Caches the node's lease and locks until `thaw`. We replace any earlier cache, because loops can
-   * nest, and the outer loop may have changed the node.
+   * Caches the node's lease and locks until `thaw`. One loop over the clients can start another,
+   * after it has changed the node. So we replace any earlier cache, which may be stale.
    */
   freeze(): void {
     this.thaw();
@@ -59,15 +59,17 @@ export class NodeSnapshot {
     return { nowMs, bootMs, leaseLeftMs: view.leaseRemainingMs(nowMs, bootMs) };
   }
 
-  /** Describes the agent's recent pause in words, or returns null if there was none. */
+  /**
+   * Says for how long the agent's process was paused, or returns null if it wasn't paused recently.
+   */
   pauseReason(): string | null {
     const pause = recentPause(this.#view(), this.#clock.nowMs(), this.#clock.bootMs());
     return pause === null ? null : pauseText('its agent', pause.ms);
   }
 
   /**
-   * Returns the lock slot that this host holds for a client, or null. For work under `--leader`,
-   * that is the agent's own slot of the leader lock.
+   * Returns the slot that this host holds for a client, or null. A lock has one *slot* for each
+   * holder that it allows. Work under `--leader` uses the agent's own slot of the leader lock.
    */
   slotOf(client: RegisteredClient): HeldLockView | null {
     const request = client.scope === 'leader' ? LEADER_REQUEST : client.requestNumber;

@@ -1,4 +1,5 @@
-// Tracks the unconfirmed requests to stop all work on this host (R4 in quorum/RULES.md).
+// When this host fences itself, the protocol asks the lease registry to stop all work (R4 in
+// quorum/RULES.md). This file tracks those requests until we can confirm them.
 //
 // We answer a request with `true` once all work is dead. If that takes too long, the request is
 // *overdue*, and we first answer `false`, which raises the event `fence-failed`.

@@ -17,8 +17,8 @@ export interface StartGate {
     token: number | null,
   ): Pick<LeaseNotHeldJson, 'reason' | 'cause' | 'isProvisional'> | null;
   /**
-   * Commits to the work if necessary, and returns whether the work may start. If it may not, the
-   * registry asks again whenever the cluster state changes.
+   * Commits to the work if that hasn't happened yet, and returns whether the work may start. After
+   * a false result, the registry asks again whenever the cluster state changes.
    */
   tryPass(token: number): boolean;
   /**
@@ -28,7 +28,7 @@ export interface StartGate {
   isCommitted(token: number): boolean;
   /**
    * Takes back the commitment, because the work won't start after all. Then it calls `release`,
-   * even if that has failed.
+   * whether or not the commitment could be taken back.
    */
   undo(token: number, release: () => void): void;
   /** Records the result that the client has reported for its work, and then calls `release`. */

@@ -1,8 +1,8 @@
-// Formats a JSON log line for a terminal:
+// Formats the lines of the agent's log. A file or pipe gets JSON, and a terminal gets this:
 //
 //   12:03:04.567 INFO  member-joined member=n2 address=10.0.0.2:7946
 //
-// Names and reasons come from the network, so control characters are escaped.
+// Names and reasons come from the network, so both formats escape control characters.
 
 import { styleText } from 'node:util';
 import { escapeText } from '../../base/escape.ts';
@@ -34,8 +34,8 @@ export function readableLine(json: string, isColored: boolean): string {
 }
 
 /**
- * Escapes the unsafe characters that JSON.stringify leaves alone. Some terminals act on them, for
- * example on U+0080 to U+009F.
+ * Returns the line as JSON, for a file or pipe. Someone may later print the log on a terminal, so
+ * we escape the unsafe characters that JSON.stringify leaves alone, such as U+0080 to U+009F.
  */
 export function sanitizedLine(json: string): string {
   return `${escapeText(json.trimEnd())}\n`;
