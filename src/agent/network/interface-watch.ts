@@ -1,5 +1,6 @@
-// Watches the network interfaces of this host. `AddressWatch` changes the address that we advertise
-// (see advertise.ts) when it stops working, and `LinkWatch` reports when our interface is down.
+// Watches the network interfaces of this host. If the address that we advertise to other hosts (see
+// advertise.ts) stops working, `AddressWatch` picks another. `LinkWatch` reports when our interface
+// is down.
 
 import { isIP } from 'node:net';
 import { OperationalError } from '../../base/errors.ts';
@@ -16,6 +17,7 @@ const ROUTE_CHECK_INTERVAL_MS = 30_000;
 export interface AddressWatchDependencies {
   /** Whether we may change our address. False if the operator configured a fixed one. */
   readonly mayMove: boolean;
+  /** The hosts in the `join` setting. */
   readonly seeds: readonly string[];
   readonly advertised: () => Address;
   /** Returns a peer's complaint that it can't reach our address, or null if there is none. */
@@ -33,7 +35,7 @@ export interface AddressWatchDependencies {
 
 /**
  * Moves this agent to another address in two cases:
- * - DHCP has replaced our address on its interface.
+ * - DHCP has replaced our address with another on the same interface.
  * - A peer complains that it can't reach our address (membership/spreading/address-check.ts). That
  *   can happen when a VPN comes up after the agent has started.
  *
@@ -41,8 +43,9 @@ export interface AddressWatchDependencies {
  * the wrong interface, such as the uplink or docker0. We do trust the route to a peer that
  * complains, since its complaint has just reached us.
  *
- * Hosts that all start before their VPN may reach each other on their uplinks, so that nobody
- * complains. We then keep our address, and tell the operator about the better one (`alternative`).
+ * Suppose hosts A and B both start before their VPN, and advertise the addresses of their uplinks.
+ * If they can reach each other there, neither complains. Each host then keeps its address, and only
+ * tells the operator about the VPN address (`alternative`).
  */
 export class AddressWatch {
   readonly #deps: AddressWatchDependencies;
@@ -64,7 +67,10 @@ export class AddressWatch {
     if (seeds.length > 0) after(ROUTE_CHECK_INTERVAL_MS, () => void this.#checkRoutes());
   }
 
-  /** Our address on the route to the seeds. Null if we already advertise it, or don't know it. */
+  /**
+   * Our address on the route to the seeds, if we advertise a different one. Null if the two match,
+   * if we don't know the route, or while the advertised address is lost.
+   */
   get alternative(): Address | null {
     const isCurrent = this.#alternative?.from === this.#deps.advertised() && !this.#isLost;
     return isCurrent ? this.#alternative!.to : null;
@@ -94,7 +100,7 @@ export class AddressWatch {
     this.#deps.after(POLL_INTERVAL_MS, () => void this.#poll());
   }
 
-  /** Returns the address to move to, or null if we should keep the current one. */
+  /** Returns the address that we should advertise, or null if we have found no better one. */
   async #findBetterAddress(): Promise<Advertised | null> {
     const { seeds, wrongAddress } = this.#deps;
     const complaint = wrongAddress();
@@ -104,16 +110,17 @@ export class AddressWatch {
     }
     const address = (await this.#chooseToward([complaint.peer]))?.address;
     if (address === undefined) return null;
-    // Peer A might reach only one of our addresses, and peer B only another. To avoid moving back
-    // and forth, we then let the route to the seeds decide.
+    // Peer A might reach only one of our addresses, and peer B only another. If we followed each
+    // complaint, we would move back and forth. So while our address works for some peer, we only
+    // move to the address that is on the route to the seeds.
     const isContested = complaint.worksForOthers && !this.#isLost;
     if (isContested && (await this.#chooseToward(seeds))?.address !== address) return null;
     return { address, reason: `the agent at ${complaint.peer} can't reach the previous one` };
   }
 
   /**
-   * Whether `address` can replace our lost address. It must have the same interface and IP version.
-   * Otherwise, a DHCP outage would move us to the interface's IPv6 address.
+   * Whether `address` can replace our lost address. The two must have the same interface and IP
+   * version. Otherwise, a DHCP outage would move us to the interface's IPv6 address.
    */
   #isReplacement(address: Address): boolean {
     const { advertised, interfaceOf } = this.#deps;
@@ -162,8 +169,8 @@ export class LinkWatch {
   }
 
   /**
-   * Checks the link of our IP address `host`, and returns `others` unchanged if it is up. If it is
-   * down, adds a `no-carrier` problem and removes those in `UNREACHABLE_CODES`.
+   * Checks the link of our IP address `host`. If the link is up, returns `otherProblems` unchanged.
+   * If it is down, adds a `no-carrier` problem and removes the problems in `UNREACHABLE_CODES`.
    */
   problems(host: string, others: readonly Problem[]): readonly Problem[] {
     // On Linux all addresses in 127.0.0.0/8 work, but only 127.0.0.1 is listed.
@@ -178,7 +185,8 @@ export class LinkWatch {
       interfaces.find((address) => address.host === host)?.interfaceName ?? this.#interfaceName;
     const name = this.#interfaceName;
     if (interfaces.some(({ interfaceName }) => interfaceName === name)) return others;
-    // We have never seen this address on an interface and aren't bound to it, so we assume NAT.
+    // We have never seen this address on an interface, and aren't bound to it. So we assume that it
+    // belongs to a NAT router, whose link we can't check.
     if (name === null && host !== this.#boundHost) return others;
     const problem: Problem = {
       code: 'no-carrier',

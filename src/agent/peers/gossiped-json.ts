@@ -1,9 +1,10 @@
 // Lets parts of the agent gossip JSON, such as problems and service reports. They publish it as
 // *values*: the key-value pairs that gossip spreads for each member. Tags are values too.
 //
-// All of a host's values share one size limit, so each publisher must keep to a fixed share of it.
-// Otherwise a host with many failing services could use up the limit, and could no longer set a tag
-// or announce that it is fenced. A test checks that full shares leave room for both.
+// All of a host's values share one size limit, so each publisher must keep to a fixed share of that
+// limit. Otherwise a host with many failing services could use up the limit, and could no longer
+// set a tag or announce that it is fenced. A test checks that there is still room for tags and that
+// announcement when every publisher uses its full share.
 
 import type { ValueChanges } from '../../membership/values/values.ts';
 import type { Entry, NodeView, Values } from '../../quorum/index.ts';
@@ -29,8 +30,8 @@ export function takeWhileFits<T>(
 }
 
 /**
- * Returns the values that this agent has published, or null while another host holds our name,
- * because the member list then has no row for this agent.
+ * Returns the values that this agent has published. Returns null if the member list shows another
+ * host under our name, because the list then has no row for this agent.
  */
 function ownValues(view: NodeView, clock: Pick<Clock, 'nowMs'>): Values | null {
   const ownRow = view.member(view.name, clock.nowMs());
@@ -45,7 +46,10 @@ export interface GossipDependencies extends Pick<AgentContext, 'view' | 'command
 export class JsonValues {
   /** How many values `parse` has rejected. */
   readonly dropped = new Map<'value-invalid', number>();
-  /** Caches the results of `parse`. Entries are immutable, so a result never goes stale. */
+  /**
+   * Caches the results of `parse`. An `Entry` (a value with its key) is immutable, so a result
+   * never goes stale.
+   */
   readonly #parsed = new WeakMap<Entry, unknown>();
   readonly #deps: GossipDependencies;
 

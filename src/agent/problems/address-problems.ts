@@ -7,10 +7,14 @@ import { isMemberAddress } from '../../network/wire/index.ts';
 import { type Address, type Diagnosis, hostOf, type NodeView, portOf } from '../../quorum/index.ts';
 import type { Problem } from '../context.ts';
 
-/** The most hosts that we report, since a whole fleet may have made the same mistake. */
+/**
+ * The maximum number of hosts that we report, since a whole fleet may have made the same mistake.
+ */
 const REPORTED_HOSTS_MAX = 8;
 
-/** Reports the hosts that have found their own address to be wrong. This host may be one. */
+/**
+ * Reports the hosts, possibly including this one, that have found their own address to be wrong.
+ */
 export function addressProblems({ misaddressed }: Diagnosis): Problem[] {
   // `source` is where the host's packets come from. It arrives by gossip, so validate it.
   return misaddressed
@@ -23,7 +27,10 @@ export function addressProblems({ misaddressed }: Diagnosis): Problem[] {
     }));
 }
 
-/** Reports that we advertise one address, but reach our seeds from another, `alternative`. */
+/**
+ * Reports that we advertise one address, but reach our seeds (the hosts in the `join` setting) from
+ * another address, `alternative`.
+ */
 export function routeProblems({ name, address }: NodeView, alternative: Address | null): Problem[] {
   if (alternative === null) return [];
   const [current, better] = [hostOf(address), hostOf(alternative)];
@@ -53,8 +60,9 @@ function explainWrongAddress(
         "In a container, use the host's network. If the advertised address is right, check its firewall",
     };
   }
-  // The IP address matches, so the packets come from another port. NAT normally only changes the
-  // port if an old flow still holds it, which suggests a stale conntrack entry.
+  // The IP address matches, so the packets must come from a port other than the advertised one. NAT
+  // normally only changes a port if an old flow still holds that port, so we suspect a stale entry
+  // in the kernel's connection tracking (conntrack).
   return {
     message: `${symptom}: NAT there has a stale conntrack entry, or doesn't forward that UDP port`,
     hint:

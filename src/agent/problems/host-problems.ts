@@ -10,9 +10,10 @@ import type { Problem } from '../context.ts';
 import type { DiskTrouble } from '../state/store.ts';
 
 /**
- * The file that quorate writes just before it *resets* this host, or reboots it by force. It does
- * that when it can't kill a service that has the `or-reboot` setting (services/systemd/reset.ts).
- * The file has three lines: the id of the boot that is ending, the time, and the reason.
+ * The file that quorate writes just before it *resets* this host, which means rebooting it by
+ * force. A reset happens when quorate can't kill a service that has the `or-reboot` setting
+ * (services/systemd/reset.ts). The file has three lines: the id of the boot that is ending, the
+ * time, and the reason.
  */
 const RESET_FILE = '/var/log/quorate-reset';
 
@@ -55,8 +56,9 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
       hint: `check the directory (ls -la ${directory}) and its disk (journalctl -k). If it does not recover, restart this host`,
     });
   }
-  // A typo in the settings could otherwise go unnoticed until the agent fails to start at the next
-  // boot. The message omits the reason, which may quote a password: problems show on every host.
+  // Without this report, a typo in the settings could go unnoticed until the agent fails to start
+  // at the next boot. The message omits the reason, because the reason may quote a password, and
+  // every host shows our problems.
   if (hasReloadFailed) {
     problems.push({
       code: 'settings-refused',
@@ -65,9 +67,9 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
       hint: 'see why, on that host: quorate config check. If that finds nothing, look for "not reloaded" in the agent\'s log. Then reload again',
     });
   }
-  // We only report a configured profile whose timeouts are longer than the cluster's. Shorter ones
-  // are normal, because `quorate profile` lengthens the timeouts without editing any host's
-  // settings.
+  // We only report a configured profile whose timeouts are longer than the cluster's. The opposite
+  // is normal: `quorate profile` lengthens the cluster's timeouts without editing any host's
+  // settings, which then still name the old profile.
   if (isLongerProfile(profile.configured, profile.used)) {
     problems.push({
       code: 'profile-differs',
@@ -84,8 +86,8 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
 
 /**
  * Returns a problem if the agent's previous run ended with quorate resetting this host.
- * `previousBootId` is the boot id of that run. The problem disappears at the agent's next restart,
- * because the two boot ids are then equal.
+ * `previousBootId` is the kernel's boot id during that run, and `bootId` is the current one. If the
+ * agent restarts without a reboot, the two ids are equal, so the problem disappears.
  */
 export function hostResetProblems(
   previousBootId: string | null,
@@ -107,10 +109,10 @@ export function hostResetProblems(
 }
 
 /**
- * Call this at startup. It returns a function that reports any upgrade installed since then.
+ * Returns a function that reports any upgrade installed after this call. Call this at startup.
  *
- * The setup script leaves the old version running if a restart would be unsafe. Without this
- * report, the only trace would be a warning in the output of apt.
+ * The package's setup script leaves the old version running if a restart would be unsafe. Without
+ * this report, the only trace would be a warning in the output of apt.
  */
 export function watchUpgrades(path = UPGRADE_FILE): () => readonly Problem[] {
   const upgradedAtMs = (): number | undefined => statSync(path, { throwIfNoEntry: false })?.mtimeMs;

@@ -1,9 +1,9 @@
-// Locks the state directory (R6 in quorum/RULES.md). Two agents sharing one would vote under the
-// same id and overwrite each other's Paxos promises.
+// Locks the state directory (R6 in quorum/RULES.md). Two agents that shared a directory would vote
+// under the same id and overwrite each other's Paxos promises.
 //
 // Node can't lock files, so we pass a file descriptor to a `flock(1)` child process. The lock
 // belongs to the open file, so it outlives the child and lasts until we close the file or exit.
-// Unlike a PID file it can't go stale, and a paused process still holds it.
+// Unlike a PID file, the lock can't go stale, and a paused process still holds it.
 
 import { spawn } from 'node:child_process';
 import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs';
@@ -11,8 +11,8 @@ import { join } from 'node:path';
 import { describeErrno, errnoOf, OperationalError } from '../../base/errors.ts';
 
 /**
- * The file that we lock. Never delete it: a process that already had it open could lock the deleted
- * file, while the next agent creates and locks a new one.
+ * The file that we lock. Never delete it. If agent A had the file open when it was deleted, A could
+ * still lock it. Agent B would create and lock a new file, and both agents would use the directory.
  */
 const LOCK_FILE = 'lock';
 
@@ -28,8 +28,8 @@ export interface StateLock {
 
 /**
  * Locks the existing directory `dir`. Throws `state-locked` if another agent is using it, and
- * `state-unwritable` if it can't be locked. On systems other than Linux, a missing `flock` program
- * only results in a warning.
+ * `state-unwritable` if locking fails for another reason. On systems other than Linux, a missing
+ * `flock` program only results in a warning.
  */
 export async function acquireLock(dir: string): Promise<StateLock> {
   const path = join(dir, LOCK_FILE);
@@ -106,8 +106,8 @@ function runFlock(file: number): Promise<FlockResult> {
   });
 }
 
-// Writes our process id into the lock file. Only a second agent's error message uses it, so we
-// ignore a failed write.
+// Writes our process id into the lock file. The id is only used in the error message of a second
+// agent, so we ignore a failed write.
 function writeOwnerPid(file: number): void {
   try {
     ftruncateSync(file);

@@ -90,7 +90,7 @@ export async function writeKeyring(stateDir: string, keyring: Keyring): Promise<
 
 /**
  * Creates a key file that only this user can read, and returns the key's id. The file holds nothing
- * but the key, so that `quorate up HOST <FILE` works. Throws `key-unusable`.
+ * but the key, so that it can be piped into `quorate up HOST`. Throws `key-unusable`.
  */
 export function makeKeyFile(path: string, key = Key.generate()): string {
   try {
