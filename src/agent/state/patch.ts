@@ -1,11 +1,12 @@
-// Computes and applies *patches*, which describe how a state differs from the previous one. The
-// state log (state-log.ts) stores one patch for each write.
+// Computes and applies *patches*, which describe how the agent's saved state differs from its
+// previous version. The state log (state-log.ts) stores one patch for each write.
 //
-// States are immutable and share their unchanged parts, so `===` tells us which parts to skip. In
-// this example, the patch stores only x, and refers to a and c as slices of the old array:
+// A new state shares its unchanged parts with the old one, and neither is ever modified, so `===`
+// tells us which parts to skip. In this example, the patch stores only x, and refers to a and c as
+// slices of the old array:
 //
-//   old:    { epoch: 1, locks: [a, b, c] }
-//   next:   { epoch: 1, locks: [a, x, c] }
+//   old:    { id: 1, locks: [a, b, c] }
+//   next:   { id: 1, locks: [a, x, c] }
 //   patch:  { fields: { locks: { items: [[0, 1], { value: x }, [2, 3]] } } }
 //
 // Patches don't depend on what a field means, so an older agent can replay a log that has fields

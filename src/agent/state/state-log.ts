@@ -12,9 +12,9 @@
 // tabs. Damage produces zeros, ones or noise, but not a sector of tabs. We drop an invalid record
 // if it looks like an interrupted write, and otherwise reject the file.
 //
-// Each record starts a new block, so a write never touches the blocks of earlier records. The
-// file's size never changes, so we can detect truncation, and a write doesn't have to wait for file
-// system metadata.
+// Each record starts a new block, so a write never touches the blocks of earlier records. Adding a
+// record doesn't change the file's size. So a shorter file must have been truncated, and a write
+// doesn't have to wait for the file system to record a new size.
 
 import { createHash } from 'node:crypto';
 import { applyPatch, createPatch, type Patch } from './patch.ts';
@@ -32,8 +32,8 @@ const UNUSED_BYTE = '\t';
 const UNUSED_SECTOR = UNUSED_BYTE.repeat(SECTOR_BYTES);
 
 /**
- * The delimiters of a record. They can't occur inside one, because JSON.stringify emits no raw line
- * breaks.
+ * The delimiters of a record. They can't occur in a record's body, because JSON.stringify emits no
+ * raw line breaks.
  */
 const RECORD_START = '\n{';
 const RECORD_END = '}\n';
@@ -124,8 +124,8 @@ function parseRecord(text: string): UncheckedRecord | null {
  * space or an interrupted write, and false for damage. `record` is null if `tail` has no header.
  */
 function isEndOfLog(tail: string, record: UncheckedRecord | null): boolean {
-  // A write only starts once the previous one is durable. So if another record follows, this one
-  // was once complete, and has been damaged since.
+  // We only start writing a record once the previous record is durable. So if another record
+  // follows, the invalid record was once complete, and has been damaged since.
   const hasLaterRecord = tail.includes(RECORD_START, 1);
   if (hasLaterRecord) return false;
   // If there is no header, the first sector must be unused: either no write began, or the write was

@@ -1,7 +1,7 @@
 // Decides which tags are published when several sources set the same name, or when there are too
-// many tags. host-tags.ts describes the sources.
+// many tags. Each source has a *rank* (see `RANKS`), and the higher rank wins.
 //
-// API requests that conflict are refused (tag-refusals.ts), but we can't refuse the settings.
+// We can refuse an API request whose tags don't fit (tag-refusals.ts), but not the settings.
 // Suppose an application has set the maximum of 32 tags, and the operator adds one to the settings.
 // A refusal would let that application block the reload. So we hand out room in order of rank, and
 // drop one of the application's tags.
@@ -11,8 +11,9 @@ import { utf8ByteLength } from '../../base/pure/text.ts';
 import { validateTagList } from '../../membership/index.ts';
 
 /**
- * The sources of tags, from the highest rank to the lowest. `admin` and `application` tags both
- * have a TTL, and differ in the socket that they were set through.
+ * The sources of tags, from the highest rank to the lowest. `stored` tags were set by an admin
+ * without a TTL. `admin` and `application` tags both have a TTL, and differ in the socket that they
+ * were set through.
  */
 const RANKS = ['settings', 'stored', 'admin', 'application'] as const;
 
@@ -26,8 +27,8 @@ export interface TagEntry {
 export type Placement = 'chosen' | 'overridden' | 'no-room';
 
 /**
- * Returns the placement of each entry. `entries` must be ordered oldest first. Within a rank, older
- * tags get room first, and the newest value of a name wins.
+ * Returns the placement of each entry. Within a rank, `entries` must be ordered oldest first. Older
+ * tags then get room first, but if two have the same name, the newer value wins.
  */
 export function placeTags(entries: readonly TagEntry[]): Map<TagEntry, Placement> {
   const placements = new Map<TagEntry, Placement>();
@@ -64,8 +65,9 @@ export function validateRoom(entries: readonly TagEntry[]): Refusal {
 }
 
 /**
- * Whether this entry has a new name, or the longest value so far for its name. We reserve room for
- * the longest value, because any of a name's values may be published once the others expire.
+ * Whether this entry has a new name, or the longest value so far for its name. Several clients may
+ * set one name to different values, and when the published value expires, another takes its place.
+ * So we reserve room for the longest value.
  */
 function needsMoreRoom(
   longestValues: ReadonlyMap<string, string>,

@@ -23,8 +23,8 @@ export class TagFile {
   }
 
   /**
-   * Returns the stored tags. If the file is damaged or unreadable, we log a warning and return
-   * none. Lost tags are no reason to keep the agent from starting.
+   * Returns the stored tags. If the file is damaged or unreadable, we log a warning and return an
+   * empty list, so that the agent can still start.
    */
   load(logger: Pick<Logger, 'warn'>): readonly TagEntry[] {
     if (this.#path === null) return [];
@@ -47,7 +47,7 @@ export class TagFile {
     if (this.#path === null) return;
     const json = `${JSON.stringify(tags.map(({ name, value }) => ({ name, value })))}\n`;
     try {
-      // If the disk is full, this fails. The space that store.ts reserves is only for votes.
+      // If the disk is full, this fails. store.ts keeps spare space, but only for the state file.
       await replaceDurably(SYSTEM_FILES, this.#path, json);
     } catch (thrown) {
       const message = `the tags cannot be saved in ${this.#path}: ${describeErrno(thrown)}`;

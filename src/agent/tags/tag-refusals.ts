@@ -1,5 +1,6 @@
-// The reasons for refusing a change to this host's tags, with their messages. Each check returns
-// null if the change is allowed. precedence.ts explains the ranks of tags.
+// The reasons for refusing a change to this host's tags, with their messages. Each `refuse…`
+// function returns null if the change is allowed. A tag's *rank* says where it came from, and the
+// higher rank wins a name: settings, then stored tags, admins and applications (precedence.ts).
 
 import { didYouMean } from '../../base/nearest.ts';
 import { validateTag } from '../../membership/index.ts';
@@ -19,8 +20,8 @@ export interface TagRefusal {
 }
 
 /**
- * The limit on entries, where a tag counts once for each of its owners. The limit on names alone
- * wouldn't bound our memory, since many owners can set the same name.
+ * The maximum number of tags, counting a tag once for each client that has set it. Limiting the
+ * number of names wouldn't bound our memory, since many clients can set the same name.
  */
 const ENTRIES_MAX = 1024;
 
@@ -59,8 +60,8 @@ export function refuseOutranked(tag: TagEntry, existing: readonly TagEntry[]): T
 }
 
 /**
- * Refuses a change that would exceed the limits. `entries` are the tags after the change. An
- * admin's change may evict the applications' tags, so they don't count in that case.
+ * Refuses a change that would exceed the limits. `entries` are the tags after the change. For an
+ * admin's change we don't count the applications' tags, because we can evict them to make room.
  */
 export function refuseOverflow(entries: readonly TagEntry[], isAdmin: boolean): TagRefusal | null {
   const counted = entries.filter(({ rank }) => !isAdmin || rank !== 'application');
