@@ -12,15 +12,16 @@ const FETCH_TIMEOUT_MS = 1500;
 const BODY_LENGTH_MAX = 1024 * 1024;
 
 /**
- * How many reads may wait for other hosts at once, per unprivileged socket or port. We have up to
- * three of those, so the total stays well below the 128 connections that a peer accepts.
+ * The maximum number of requests that may wait for other hosts at once, on each socket or port for
+ * unprivileged clients. An agent has up to three such sockets and ports, so the total stays well
+ * below the 128 connections that a peer accepts.
  */
 const REMOTE_READS_MAX = 16;
 
 /**
  * Runs `read`, which asks other hosts. Refuses an unprivileged request with an HttpError if
- * REMOTE_READS_MAX is reached. We need this limit because fair-queue.ts doesn't count the time that
- * a read spends waiting for the network.
+ * REMOTE_READS_MAX is reached. The request queues (fair-queue.ts) only limit the time that we spend
+ * computing, so requests that wait for the network could otherwise pile up.
  */
 export async function askOtherHosts<T>(
   { queues: { pendingRemoteReads }, isUnprivileged }: RouteContext,

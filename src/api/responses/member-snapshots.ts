@@ -1,14 +1,16 @@
 // Serializes and caches the member list. A *snapshot* is the JSON for GET /v1/members as bytes.
-// Clients with the same filter share it, including *watchers*, which get a stream of lists.
+// Clients with the same filter share a snapshot. That includes *watchers*, the clients that get a
+// stream of lists.
 //
 // We reuse a snapshot if it is still right about this agent's own state, and either:
-// - nothing has changed since it was taken, or
-// - it was taken after the request arrived. This lets queued requests share a snapshot even while
-//   the cluster keeps changing.
+// - nothing has changed since the snapshot was taken, or
+// - the snapshot was taken after the request arrived. This lets queued requests share a snapshot
+//   even while the cluster keeps changing.
 //
 // A member's *row* has the facts that seldom change, such as its state and tags. Its
 // *measurements*, such as the age of its last heartbeat, change all the time. New measurements
-// don't count as a change. Instead, every snapshot expires after a second.
+// don't count as a change, or we could hardly ever reuse a snapshot. To keep them fresh, every
+// snapshot expires after a second.
 
 import { isDeepStrictEqual } from 'node:util';
 import type { AgentHandle } from '../../agent/index.ts';
@@ -27,7 +29,7 @@ import {
 
 /** Snapshots expire after this long. manual/api.md promises that measurements are no older. */
 const MEASUREMENTS_AGE_MS_MAX = 1000;
-/** How many snapshots we keep. We need a limit because each request can have a new filter. */
+/** The limit on cached snapshots. We need one because each request can have a new filter. */
 const SNAPSHOTS_MAX = 32;
 /** The buffer space that we reserve per member, which is enough for a row with a few tags. */
 const ESTIMATED_ROW_BYTES = 600;
@@ -48,8 +50,9 @@ export interface Snapshot {
 }
 
 /**
- * What a snapshot says about this agent. We check it separately, because it can change while
- * `view.revision` stays the same, for example when the lease runs out.
+ * What a snapshot says about this agent. Most changes to the list raise the counter
+ * `view.revision`. These fields can change without that, for example when the lease runs out, so we
+ * compare them separately.
  */
 interface OwnState {
   readonly sessionNumber: number;
@@ -87,7 +90,7 @@ export function snapshotFor(
   return snapshot;
 }
 
-/** Whether the snapshot still describes this agent's own session, state and lease correctly. */
+/** Whether the snapshot's `ownState` still describes this agent correctly. */
 export function isOwnStateCurrent({ ownState }: SeenSnapshot, agent: AgentHandle): boolean {
   return isDeepStrictEqual(ownState, ownStateOf(agent));
 }
@@ -136,8 +139,8 @@ function prunedCacheOf(agent: AgentHandle): Map<string, Snapshot> {
 }
 
 function takeSnapshot(agent: AgentHandle, filter: MembersFilter): Snapshot {
-  // We read our own state first. If the lease ends while we build the list, the snapshot then has
-  // the old state, and `isOwnStateCurrent` rejects it.
+  // We read our own state first, in case the lease ends while we build the list. The snapshot then
+  // records the old state, so `isOwnStateCurrent` will detect that it is outdated.
   const ownState = ownStateOf(agent);
   const takenAtMs = performance.now();
   const { view } = agent;
@@ -201,7 +204,8 @@ interface RowText {
   /** The member's JSON from its opening brace up to the measurements, including `changedAt`. */
   readonly start: string;
   /**
-   * Wall-clock time minus monotonic time, as used for `changedAt`. Setting the clock changes it.
+   * The wall-clock time minus the monotonic time, when we computed `changedAt`. If somebody sets
+   * the wall clock, the offset changes, and we have to rebuild the text.
    */
   readonly wallOffsetMs: number;
 }
@@ -214,8 +218,8 @@ function rowTextOf(row: MemberRow, wallOffsetMs: number): RowText {
   if (cached?.wallOffsetMs === wallOffsetMs) return cached;
   const fields = fieldsText(rowJson(row));
   const changedAt = fieldsText(changedAtJson(row.since + wallOffsetMs));
-  // `join` makes one flat string, and the slice below shares its memory. A template literal would
-  // only link the pieces, and V8 would have to follow the links for every list.
+  // `join` makes one contiguous string, and the slice below shares its memory. With a template
+  // literal, V8 would store a tree of the pieces, and would have to walk it for every list.
   const start = ['{', fields, ',', changedAt].join('');
   const text = { fields: start.slice(1, 1 + fields.length), start, wallOffsetMs };
   rowTextCache.set(row, text);

@@ -18,7 +18,7 @@ import { isQuorate } from '../responses/views.ts';
 
 /** How long we wait for the optional line, which HAProxy sends right after it connects. */
 const REQUEST_TIMEOUT_MS = 100;
-/** The most connections that we accept at once. A load balancer needs only one per check. */
+/** The maximum number of open connections. A load balancer needs only one per check. */
 const CONNECTIONS_MAX = 256;
 /**
  * How long a lock's new holder waits before it reports itself as up. This lets the load balancer
@@ -27,8 +27,8 @@ const CONNECTIONS_MAX = 256;
  */
 export const TAKEOVER_DELAY_MS = 2500;
 /**
- * The lowest weight that we report. At 0 %, HAProxy sends a host no new connections, so a busy
- * cluster would otherwise get none at all.
+ * The lowest weight that we report. HAProxy sends no new connections to a host with weight 0.
+ * Without this minimum, a cluster whose hosts are all fully loaded would get no traffic.
  */
 const WEIGHT_MIN_PERCENT = 10;
 
@@ -85,8 +85,9 @@ export class AgentCheck {
     socket.setTimeout(REQUEST_TIMEOUT_MS);
     socket.on('timeout', () => {
       if (!socket.writable) socket.destroy();
-      // If this process was paused, the timeout can fire while a line is waiting to be read. Give
-      // the event loop one more turn.
+      // If this process was paused, the timeout can fire while the client's line is waiting to be
+      // read. So we let the event loop read the socket before we assume that the client sent
+      // nothing.
       else setImmediate(reply, '');
     });
   }
@@ -104,8 +105,8 @@ export class AgentCheck {
     if (lock !== undefined && !this.#hasHeldLongEnough(lock)) {
       return lock === LEADER_LOCK ? 'down #not-the-leader' : 'down #lock-not-held';
     }
-    // `drain` stops new connections, and `ready` undoes that. We never send `drain` for a lock,
-    // because no other host can take the requests until the lock has moved.
+    // `drain` stops new connections, and `ready` undoes that. We never send `drain` in answer to a
+    // check for a lock, because no other host can take the traffic until the lock has moved.
     return lock === undefined && self.drained !== null ? 'up drain' : 'ready up 100%';
   }
 
@@ -118,8 +119,9 @@ export class AgentCheck {
   }
 
   /**
-   * Updates `#heldSinceMs` from the locks that we hold now. It also runs on events, so that
-   * TAKEOVER_DELAY_MS counts from the takeover rather than from the first check.
+   * Updates `#heldSinceMs` from the locks that we hold now. We call this on the agent's events as
+   * well as on checks, so that TAKEOVER_DELAY_MS counts from the takeover rather than from the
+   * first check.
    */
   #trackHeldLocks(): void {
     const { view } = this.#agent;

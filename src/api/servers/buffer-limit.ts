@@ -1,6 +1,6 @@
 // Caps the memory that the clients of one socket or port can tie up by not reading their responses.
-// A connection *holds* a buffer until it has sent it. When the held buffers exceed the limit, we
-// disconnect the clients that hold the oldest one.
+// A connection *holds* a buffer until the buffer has been sent. When the held buffers exceed the
+// limit, we disconnect the clients that hold the oldest buffer.
 
 import type { Duplex } from 'node:stream';
 
@@ -28,7 +28,8 @@ export class BufferLimit {
 
   /**
    * Counts `bytes` against the limit until the connection closes or the returned function is
-   * called. Calls with the same `key` count once. This may close connections to make room.
+   * called. `key` identifies the buffer, so that one that several clients share is counted only
+   * once. This may close connections to make room.
    */
   hold(connection: Duplex, bytes: number, key: object = {}): () => void {
     if (bytes <= SMALL_BUFFER_BYTES || connection.destroyed) return () => {};

@@ -2,9 +2,10 @@
 //
 // Any page can make a browser send requests to this agent, so we refuse those whose `Origin` header
 // names another site. An attacker can get around that check by pointing their own domain at our
-// address (DNS rebinding), and then only the `Host` header reveals the attack. So we accept only
-// host names that an outsider can't register: IP addresses, names without a dot, local domains,
-// this machine's own name, and the names that the operator has allowed.
+// address (DNS rebinding). The browser then takes the attacker's page and our API for the same
+// site, but the `Host` header still names the attacker's domain. So we accept only host names that
+// an outsider can't register: IP addresses, names without a dot, local domains, this machine's own
+// name, and the names that the operator has allowed.
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { hostname } from 'node:os';

@@ -12,9 +12,10 @@ const { _addHeaderLine: addHeaderLine } = IncomingMessage.prototype as unknown a
 };
 
 /**
- * A request whose `headers` object has only the headers that we use. Node would store them all. V8
- * treats a name such as `3321` as an array index, and reserves tens of kilobytes for it. A flood of
- * such requests on 1,100 connections would cost 300 MB.
+ * A request whose `headers` object has only the headers that we use. By default, Node stores every
+ * header as a property of that object. If a header has a name such as `3321`, V8 treats the name as
+ * an array index, and reserves tens of kilobytes. A flood of such requests on 1,100 connections
+ * would cost 300 MB.
  */
 export class LeanRequest extends IncomingMessage {
   /**

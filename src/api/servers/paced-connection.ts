@@ -3,29 +3,30 @@
 // By default, Node parses all that it has read in one go, which can be thousands of requests. If a
 // thousand clients did that to us at once, the agent would stall for longer than its lease.
 //
-// So the connections of a *listener* (a Unix socket or TCP port) take turns in a `ParseQueue`, and
-// parse one *slice* per turn. A slice is a few lines, and stops at the end of a request's headers.
-// That lets the server suspend the input at the first request that it can't answer yet. Unread
-// input stays in the kernel, and eventually blocks the client's writes. After parsing,
-// fair-queue.ts decides when a request is answered.
+// So the connections of a *listener* (a Unix socket or TCP port) wait in a `ParseQueue`, which
+// parses one *slice* from each in rotation. A slice is a few lines, and never extends past the end
+// of a request's headers. So if the server can't answer a request yet, it can suspend the input
+// before the next request is parsed. Unread input stays in the kernel, and eventually blocks the
+// client's writes. After parsing, fair-queue.ts decides when a request is answered.
 
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import type { BufferLimit } from './buffer-limit.ts';
 import { withSmallReads } from './small-reads.ts';
 
-/** Each listener may spend this long on parsing in one turn of the event loop. */
+/** Each listener may spend this long on parsing in one turn (iteration) of the event loop. */
 const PARSE_MS_PER_TURN = 1;
 /**
- * The most lines in a slice, enough for a browser's request. We count lines, not bytes, because the
- * parser's cost is per header and per chunk of a body, and each of those takes a line.
+ * The maximum number of lines in a slice, enough for a browser's request. We count lines, not
+ * bytes, because the parser's cost is per header and per chunk of a body, and each of those takes a
+ * line.
  */
 const SLICE_LINES_MAX = 32;
 const NEWLINE = 0x0a;
 /**
- * A stream stops writing once this much output is waiting for room in the kernel. Node's default of
- * 16 kB would let hundreds of short lines pile up per connection, at about 2 kB of memory each.
- * Discarding them all when the clients leave would take seconds.
+ * A streaming response stops writing once this much output is waiting for room in the kernel.
+ * Node's default of 16 kB would let hundreds of short lines pile up per connection, at about 2 kB
+ * of memory each. Discarding all those lines when the clients leave would take seconds.
  */
 const OUTPUT_HIGH_WATER_BYTES = 256;
 
@@ -49,8 +50,8 @@ export class PacedConnection extends Duplex {
 
   constructor(accepted: Socket, pacing: Pacing) {
     super({ writableHighWaterMark: OUTPUT_HIGH_WATER_BYTES });
-    // The BufferLimit adds a `close` listener for each unsent chunk. A streaming response can have
-    // more than ten of those, at which Node would warn of a leak.
+    // The BufferLimit adds a `close` listener for each large unsent chunk. A streaming response can
+    // have more than ten such chunks, and Node would then warn of a listener leak.
     this.setMaxListeners(0);
     const socket = withSmallReads(accepted, pacing.readBytes, (chunk) => {
       this.#unparsed = chunk;
@@ -182,7 +183,10 @@ export class ParseQueue {
   };
 }
 
-/** Returns how many of these bytes make the next slice. An empty line ends a request's headers. */
+/**
+ * Returns the length of the next slice of `bytes`. A slice ends early after an empty line, because
+ * that marks the end of a request's headers.
+ */
 function sliceLength(bytes: Buffer): number {
   let lineStart = 0;
   for (let count = 0; count < SLICE_LINES_MAX; count++) {

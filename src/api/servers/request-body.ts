@@ -9,8 +9,9 @@ import { HttpError } from '../http-error.ts';
  * truncated to `bytesMax + 1` bytes, so that `decodeBody` refuses it.
  */
 export function readBody(request: IncomingMessage, bytesMax: number): Promise<Buffer | null> {
-  // We copy the chunks into one buffer, because a client could send every byte as its own chunk.
-  // `allocUnsafeSlow` avoids Node's buffer pool, where a small buffer keeps a whole slab in memory.
+  // A client could send every byte as its own chunk, and each chunk that we kept would cost far
+  // more than a byte. So we copy the chunks into one buffer. `allocUnsafeSlow` avoids Node's buffer
+  // pool, where a small buffer keeps a whole slab in memory.
   const body = Buffer.allocUnsafeSlow(Math.min(announcedBytes(request), bytesMax + 1));
 
   return new Promise((resolve) => {
@@ -19,8 +20,8 @@ export function readBody(request: IncomingMessage, bytesMax: number): Promise<Bu
       if (bytes < body.length) chunk.copy(body, bytes);
       bytes += chunk.length;
       if (bytes > bytesMax) resolve(body);
-      // We keep reading an oversized body up to this point, so that the client can finish sending
-      // it and read our error response.
+      // We keep reading an oversized body, so that the client can finish sending it and read our
+      // error response. At 16 times the limit, we give up and disconnect.
       if (bytes > 16 * bytesMax) request.destroy();
     });
     request.on('end', () => resolve(body.subarray(0, bytes)));

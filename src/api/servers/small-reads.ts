@@ -2,15 +2,16 @@
 //
 // Node normally reads 64 KiB at once, and another 64 KiB after it was told to pause. A thousand
 // clients could thus make us hold 130 MB before we parse a single request. The `onread` option of
-// `net.Socket` avoids that, but `net.Server` doesn't offer it. So we move the connection's handle
-// to a socket of our own. This is undocumented, and test/api/floods.test.ts fails if it breaks.
+// `net.Socket` avoids that, but `net.Server` doesn't offer the option. So we move the connection's
+// internal handle to a `net.Socket` that we create ourselves. Moving a handle is undocumented, and
+// test/api/floods.test.ts fails if it stops working.
 
 import { Socket, type SocketConstructorOpts } from 'node:net';
 
 /**
- * Returns a socket that replaces `accepted`. It passes a chunk of at most `bytesMax` to `onChunk`,
- * and then reads nothing more until it is resumed. All chunks share one buffer, so finish with a
- * chunk before you resume the socket.
+ * Returns a socket that replaces `accepted`. The new socket passes a chunk of at most `bytesMax` to
+ * `onChunk`, and then reads nothing more until it is resumed. All chunks share one buffer, so
+ * finish with a chunk before you resume the socket.
  */
 export function withSmallReads(
   accepted: Socket,
