@@ -66,8 +66,9 @@ export interface AgentExit {
   /** What the operator should do next. It may be empty. */
   readonly hint: string;
   /**
-   * Set if the agent has to restart within the same process, to join another cluster or after a
-   * recovery (R11 in quorum/RULES.md).
+   * Set if the agent has to restart within the same process. That happens when it moves to another
+   * cluster, or after `quorate voters recover` has replaced a lost majority (R11 in
+   * quorum/RULES.md).
    */
   readonly mustRestart?: true;
 }
@@ -87,7 +88,10 @@ export function describeErrno(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
 
-/** Like `describeErrno`, but never uses the error's message, which may quote a URL or a command. */
+/**
+ * Like `describeErrno`, but never uses the error's message. The message may quote a URL or a
+ * command, and either of those can contain a password.
+ */
 export function describeWithoutMessage(thrown: unknown): string {
   const code = errnoOf(thrown);
   if (code in ERRNO_DESCRIPTIONS) return describeErrno(thrown);

@@ -3,14 +3,18 @@
 import { PROFILES } from './pure/timings.ts';
 
 /**
- * The longest lifetime of a service's address. It is called *floating* because it moves from host
- * to host with the service. It expires along with the lease.
+ * The maximum lifetime (`valid_lft`) of a service's IP address. Such an address is called
+ * *floating*, because it moves from host to host with the service. We add it with a lifetime that
+ * ends at about the same time as the lease, so that the kernel removes it even if we can't.
  */
 export const FLOATING_LIFETIME_MS_MAX = PROFILES.wan.failMs;
 
 export interface ListedAddress {
   readonly ip: string;
-  /** Whether it belongs to a service. We tell by its lifetime, which is shorter than DHCP's. */
+  /**
+   * Whether the address belongs to a service. We assume so if it expires within
+   * FLOATING_LIFETIME_MS_MAX, because an address from DHCP normally lasts much longer.
+   */
   readonly isFloating: boolean;
   /** Whether it is an IPv6 privacy address, which the kernel replaces every day. */
   readonly isTemporary: boolean;

@@ -7,8 +7,9 @@ const LENGTH_MAX = 64;
 export function nearest(word: string, candidates: Iterable<string>): string | null {
   const typed = word.slice(0, LENGTH_MAX);
   let best: string | null = null;
-  // We allow two edits, or one for every three letters if that is more. Short candidates have a
-  // stricter limit (`isPlausible`), so that `list` doesn't suggest `disk`.
+  // We allow two edits, or one for every three letters if that is more. But two edits can turn a
+  // short word into an unrelated one, such as `list` into `disk`. So `isPlausible` also requires
+  // the candidate to be long enough for the number of edits.
   let bestDistance = Math.max(2, Math.floor(typed.length / 3)) + 1;
   for (const candidate of candidates) {
     const isPrefix = typed.length >= 3 && candidate.startsWith(typed);

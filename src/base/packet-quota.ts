@@ -12,8 +12,8 @@ export class PacketQuota {
   }
 
   /**
-   * Returns whether a packet may be sent, and counts it as sent or withheld. It may not use the
-   * last `reservedCount` packets of the quota, which are kept for more important traffic.
+   * Returns whether a packet may be sent to `to`, and counts the packet as sent or withheld. The
+   * caller can pass `reservedCount` to leave that much of the quota for more important packets.
    */
   tryConsume(to: string, nowMs: number, reservedCount = 0): boolean {
     if (nowMs - this.#windowStartMs >= 1000) {

@@ -1,6 +1,6 @@
 // Timers that tests can't fake. A lease must expire in real time, even in the tests of a program
-// that uses our library. We import `node:timers` because the global timers may already be fake. We
-// copy its functions at once because the module may be faked later.
+// that uses our library. Such a test may already have replaced the global timers, so we import
+// `node:timers`. It may also patch that module later, so we copy the functions as soon as we load.
 
 import timers from 'node:timers';
 

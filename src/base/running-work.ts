@@ -1,11 +1,12 @@
-// Describes the running work that we wait for before stopping, and how long it may take.
+// Before a planned stop, we wait for work that is still running, such as a job that holds a lock.
+// This file tells the user which work we are waiting for, and how long the wait may take.
 
 import { shortListOf } from './pure/text.ts';
 import { detailedDuration } from './time.ts';
 
 export interface RunningWork {
   readonly name: string;
-  /** The longest that the work may still take. */
+  /** The maximum time that the work may still take. */
   readonly endsWithinMs: number;
 }
 

@@ -1,5 +1,5 @@
-// Lays out text and tables to fit the terminal. Text may come from the network, so we escape its
-// control characters. Only `wrapWords` doesn't.
+// Lays out text and tables to fit the terminal. Text may come from the network, so `formatTable`,
+// `alignRows` and `wrapText` escape its control characters. `wrapWords` escapes nothing.
 
 import { type Cell, escapeText, hasColor, type Io, paint, widthOf } from './output.ts';
 
@@ -26,7 +26,9 @@ export function formatTable(
   return lines.map((line) => `${line}\n`).join('');
 }
 
-/** The minimum width at which we wrap a table's last column. */
+/**
+ * A table's last column gets at least this width, even if the table then overflows the terminal.
+ */
 const WRAP_WIDTH_MIN = 20;
 
 // These patterns find the commands in a sentence: a `systemctl … && …` chain, a short command in
@@ -39,11 +41,11 @@ const COMMAND = new RegExp(
 );
 
 /**
- * Splits text where a line may break. A shell command must still work when pasted, so a match of
- * COMMAND is only split after `&&`.
+ * Splits text at the places where a line may break. A shell command must still work when it is
+ * pasted, so we only split a match of SHELL_COMMAND after `&&`, where a shell expects another line.
  */
 function splitAtBreakPoints(text: string): string[] {
-  // Because COMMAND is a capture group, `split` keeps the commands, at the odd indexes.
+  // SHELL_COMMAND is a capture group, so `split` keeps the commands, at the odd indexes.
   return text
     .split(COMMAND)
     .flatMap((part, i) => part.split(i % 2 === 1 ? /(?<=&&) / : ' '))
@@ -75,8 +77,8 @@ export function wrapWords(words: readonly string[], maxWidth: number, label: str
 /**
  * Returns the lines of a table with aligned columns under a header.
  * - Empty columns are dropped, except the first.
- * - The last cell of each row is wrapped to fit `maxWidth`. In a short row, it spans the remaining
- *   columns.
+ * - The last cell of each row is wrapped to fit `maxWidth`.
+ * - If a row has fewer cells than the header, its last cell spans the remaining columns.
  */
 export function alignRows(
   header: readonly string[],

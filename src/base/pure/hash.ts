@@ -1,19 +1,21 @@
-// Hashes for process incarnations, cluster ids and the cluster state. They needn't be
-// cryptographic, because every packet is already authenticated.
+// Hashes of agent processes (see `Incarnation`), cluster ids and the cluster state. The hashes
+// needn't be cryptographic: every packet is authenticated, so an outsider can't send us input that
+// was crafted to collide.
 
 /**
- * Identifies one run of an agent. It is a hash of the member's id and a random nonce, so a restart
- * keeps the id but changes the incarnation. Incarnations don't say which run is newer.
+ * An *incarnation* identifies one run of an agent. It is a hash of the member's id and a random
+ * nonce, so a restart keeps the id but changes the incarnation. Incarnations don't say which run is
+ * newer.
  *
- * Its 64 bits are split into two unsigned halves, because a number holds only 53 bits and bigints
- * are slow.
+ * The 64 bits are split into two unsigned halves, because a JavaScript number holds only 53 bits
+ * and bigints are slow.
  */
 export interface Incarnation {
   readonly lo: number;
   readonly hi: number;
 }
 
-/** Addresses a packet to any process, when we don't know the recipient's incarnation yet. */
+/** In a `who` message, this stands for whichever process is at the recipient's address. */
 export const NO_INCARNATION: Incarnation = { lo: 0, hi: 0 };
 
 export function sameIncarnation(a: Incarnation, b: Incarnation): boolean {
@@ -42,7 +44,10 @@ export function hash64(text: string): Incarnation {
   return { lo: hash32(text, 0x9747b28c), hi: hash32(text, 0x3c6ef372) };
 }
 
-/** Caches `hashOfData`. This pays off because versions of the cluster state share most objects. */
+/**
+ * Caches the results of `hashOfData`. Each version of the cluster state reuses most of the previous
+ * version's objects, so only the objects that changed have to be hashed again.
+ */
 const hashCache = new WeakMap<object, number>();
 
 /** Hashes immutable, JSON-like data. The order of an object's properties doesn't matter. */

@@ -6,7 +6,7 @@ import { hash64, type Incarnation } from './hash.ts';
 declare const brand: unique symbol;
 type Brand<T, Name extends string> = T & { readonly [brand]: Name };
 
-/** A host's id: 128 bits as 32 lower-case hex digits, which it keeps in its state directory. */
+/** A host's id, which is stored in its state directory: 128 bits as 32 lower-case hex digits. */
 export type NodeId = Brand<string, 'NodeId'>;
 /** A cluster's id: 32 hex digits. The comment above SHARED_DIGITS shows the layout. */
 export type ClusterId = Brand<string, 'ClusterId'>;
@@ -15,7 +15,8 @@ export type RunNonce = Brand<string, 'RunNonce'>;
 /** `1.2.3.4:7946` or `[::1]:7946` in canonical form, so that equal addresses are equal strings. */
 export type Address = Brand<string, 'Address'>;
 
-// These three functions validate a string and brand it. Nothing else should cast to their types.
+// `nodeId`, `clusterId` and `runNonce` validate a string and give it its branded type. No other
+// code should cast to these three types.
 
 const ID_PATTERN = /^[0-9a-f]{32}$/;
 
@@ -38,9 +39,9 @@ export function runNonce(text: string): RunNonce {
 const INHERITED_DIGITS = 8;
 
 /**
- * Returns a new id for a host that moves to another cluster. It keeps the last digits of
- * `formerId`, so that the host can recognize its old entry in the cluster that it left (R11 in
- * quorum/RULES.md).
+ * Returns a new id for a host that moves to another cluster. The new id keeps the last digits of
+ * `formerId`. If the host later hears from a cluster that lists an id with those digits, it can
+ * tell that this is the cluster that it left (R11 in quorum/RULES.md).
  */
 export function idAfterRejoin(formerId: NodeId, randomHex: string): NodeId {
   return nodeId(randomHex.slice(0, -INHERITED_DIGITS) + formerId.slice(-INHERITED_DIGITS));
@@ -52,7 +53,10 @@ export function hasRejoinedAs(formerId: NodeId, id: NodeId): boolean {
 }
 
 // When the majority is lost for good, `quorate voters recover` begins a new *generation* of the
-// cluster. A *version* is the sequence number of the cluster state. A cluster id consists of (R11):
+// cluster. A *version* is the sequence number of the cluster state, which the voters agree on. A
+// new cluster starts counting versions at the current time in milliseconds.
+//
+// A cluster id has three parts (R11):
 //
 //   11 digits   the cluster's very first version, which is the time of its creation
 //    7 digits   random
@@ -61,9 +65,9 @@ export function hasRejoinedAs(formerId: NodeId, id: NodeId): boolean {
 /** The leading digits, which all generations of a cluster share. */
 const SHARED_DIGITS = 18;
 /**
- * The first version after `recover` records which host ran it: `version % HOST_HASH_MODULUS` is a
- * hash of that host's id. Versions start from the time in milliseconds, so encoding the hash
- * advances them by only about a minute.
+ * A generation's first version records which host ran `recover`: we round the version up until
+ * `version % HOST_HASH_MODULUS` equals a hash of that host's id. Versions are on the scale of the
+ * clock's milliseconds, so this rounding amounts to only about a minute.
  */
 const HOST_HASH_MODULUS = 2 ** 16;
 
@@ -80,7 +84,10 @@ export function firstVersionOf(cluster: ClusterId): number {
   return Number.parseInt(cluster.slice(SHARED_DIGITS), 16);
 }
 
-/** Returns a new generation's first version, which exceeds `aboveVersion` and encodes `hostId`. */
+/**
+ * Returns the first version of a new generation. It exceeds `aboveVersion`, and records that
+ * `hostId` ran `recover` (see HOST_HASH_MODULUS).
+ */
 export function firstVersionAfterRecovery(aboveVersion: number, hostId: NodeId): number {
   return (
     (Math.floor(aboveVersion / HOST_HASH_MODULUS) + 1) * HOST_HASH_MODULUS +
@@ -88,13 +95,19 @@ export function firstVersionAfterRecovery(aboveVersion: number, hostId: NodeId):
   );
 }
 
-/** Whether `hostId` seems to have begun this generation, going by a 16-bit hash. */
+/**
+ * Whether `hostId` seems to be the host that ran `recover` to begin this generation. The cluster id
+ * holds only a 16-bit hash of that host's id, so another host may match by chance.
+ */
 export function wasRecoveredBy(cluster: string, hostId: NodeId): boolean {
   const firstVersion = Number.parseInt(cluster.slice(SHARED_DIGITS), 16);
   return firstVersion % HOST_HASH_MODULUS === hash64(hostId).lo % HOST_HASH_MODULUS;
 }
 
-/** Whether `recover` began this generation. If so, the two versions in its id differ. */
+/**
+ * Whether `recover` began this generation. In a cluster that was never recovered, the first and
+ * last parts of the id hold the same version.
+ */
 export function wasRecovered(cluster: ClusterId): boolean {
   return cluster.slice(0, 11) !== cluster.slice(-11);
 }
@@ -126,14 +139,15 @@ export function portOf(address: Address): number {
   return Number(address.slice(address.lastIndexOf(':') + 1));
 }
 
-/** Returns the eight bytes that identify a process in each packet header (R12). */
+/** Returns the eight bytes that identify one run of an agent in each packet header (R12). */
 export function incarnationOf(id: NodeId, nonce: RunNonce): Incarnation {
   return hash64(`${id} ${nonce}`);
 }
 
 /**
- * Returns the four bytes that identify the cluster in each packet header, so that foreign packets
- * are recognized early. The result is never 0, which means "no cluster yet".
+ * Returns the four bytes that identify the cluster in each packet header, so that a receiver can
+ * recognize another cluster's packets early. The result is never 0, because a header uses 0 to mean
+ * "no cluster yet".
  */
 export function clusterHashOf(cluster: string): number {
   const hash = hash64(cluster);

@@ -24,8 +24,8 @@ export class IndexRotation {
   }
 
   has(index: number): boolean {
-    // A node is in the list if its predecessor links to it. Any other node has the sentinel as its
-    // `#before`, and fails this test.
+    // A node is in the list if its predecessor links to it. For a node outside the list, `#before`
+    // is the sentinel, and the sentinel doesn't link to that node.
     return this.#after[this.#before[index + 1]!] === index + 1;
   }
 

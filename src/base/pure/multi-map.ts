@@ -1,4 +1,4 @@
-// A map from keys to sets, for the indexes of the member list.
+// A map from each key to a set of items. The member list uses such maps to look up members.
 
 const EMPTY: ReadonlySet<never> = new Set();
 
