@@ -8,9 +8,9 @@ import type { CommandLine } from './parse.ts';
 import { printNotice } from './progress.ts';
 
 /**
- * Returns how many milliseconds the work on `host` (by default this host) may take to stop. Prints
- * a notice if that exceeds the default grace period. Returns 0 if we can't ask that host's agent,
- * since no other agent knows.
+ * Returns how many milliseconds the lock holders on `host` (by default this host) may take to stop.
+ * If one may take longer than the default grace period, we also print a notice. Only that host's
+ * agent knows these times, so we return 0 if we can't reach it.
  */
 export async function announceWait(args: CommandLine, io: Io, host?: string): Promise<number> {
   const { locks } = await withAgent(args, io, (agent) => agent.locks(undefined, host)).catch(

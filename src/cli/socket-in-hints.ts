@@ -22,7 +22,7 @@ const AGENT_COMMANDS = [
 
 /**
  * Matches one of AGENT_COMMANDS, without its arguments. A line break may follow the word `quorate`.
- * It doesn't match a command that has `--help` or `--socket`.
+ * There is no match if `--help` or `--socket` follows, directly or after plain words and options.
  */
 const SUGGESTED_COMMAND = new RegExp(
   `(?<![\\w/-])quorate(?: |\\n +)(?:${AGENT_COMMANDS.join('|')})(?![\\w-])(?![\\w -]* --(?:help|socket))`,
@@ -40,8 +40,9 @@ const ANOTHER_HOST_AFTER = /^[^.,;:\n]* (?:there\b|on (?!this ))/;
 
 /**
  * Returns `text` with `--socket` inserted into each command that it suggests. A command for another
- * host gets the placeholder PATH, because we don't know that host's socket. Our own path could do
- * harm: if n1 and n2 share a machine, a `leave` meant for n2 would remove n1.
+ * host gets the placeholder PATH, because we don't know that host's socket. Inserting our own path
+ * could do harm. If agents A and B run on one machine, a `leave` that is meant for B but names A's
+ * socket would remove A.
  */
 export function withSocketFlag(socket: string | undefined, text: string): string {
   if (socket === undefined) return text;

@@ -19,16 +19,18 @@ export class SystemdNotifier {
     this.#socket = env.NOTIFY_SOCKET;
     this.#watchdogMs = Number(env.WATCHDOG_USEC ?? 0) / 1000;
     this.#err = err;
-    // We remove systemd's variables, so that our child processes don't notify it on our behalf.
+    // We remove systemd's variables, so that our child processes can't inherit them and notify
+    // systemd in our name.
     for (const name of ['NOTIFY_SOCKET', 'WATCHDOG_USEC', 'WATCHDOG_PID']) delete env[name];
   }
 
   /**
-   * Reports that we are ready, and then pings the watchdog as long as the result of `readProgress`
-   * keeps changing. If it stops changing, the pings stop, and systemd restarts us.
+   * Reports that we are ready, and starts pinging systemd's watchdog. `readProgress` returns a
+   * number that keeps changing while we are healthy, such as a count of ticks. If that number stops
+   * changing, we stop pinging, and systemd restarts us.
    *
-   * While `isStopping` returns true, each ping also extends TimeoutStopSec=. A stop can be slow,
-   * because running work may have a grace period of up to an hour.
+   * While `isStopping` returns true, each ping also extends TimeoutStopSec=. Otherwise systemd
+   * could kill us while we wait for running work, whose grace period may be up to an hour.
    */
   notifyReady(readProgress: () => number, isStopping: () => boolean): void {
     if (this.#socket === undefined) return;

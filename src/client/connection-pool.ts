@@ -1,13 +1,16 @@
-// Keeps the connections for /v1/lease open between requests.
+// Keeps the connections for /v1/lease open between requests. Programs use that route to take a lock
+// or another right to run work. Here, each such grant is called a *lease*.
 //
 // Taking and releasing a lock is two requests, and accepting a connection costs the agent more than
-// answering a request. The agent also accepts only one connection per turn of its event loop. With
-// new connections, lock requests would trickle in, and it could batch fewer of them.
+// answering a request. The agent also accepts only one connection per turn of its event loop. If
+// each lock request needed a new connection, the requests would arrive one by one, and the agent
+// could combine fewer of them into one decision of the voters.
 //
-// A lease still has a connection to itself for as long as it lasts. That is how the agent learns at
-// once that a program has died. It also lets the agent count and queue each request separately.
+// A lease still has a connection to itself for as long as the lease lasts. When a program dies, its
+// connection closes, so the agent notices at once. Separate connections also let the agent count
+// and queue each request on its own.
 //
-// If the agent closes an idle connection just as we reuse it, we repeat the request. That is
+// If the agent closes an idle connection just as we reuse it, we repeat the request. Repeating is
 // harmless for leases, but not for every write, so other requests don't use the pool.
 
 import { Agent, type ClientRequest } from 'node:http';
@@ -21,9 +24,9 @@ const IDLE_MS = 2000;
 const pools = new Map<string, Agent>();
 
 /**
- * Returns the pool for a request to the URL path `target`. Renewals have their own pool, so that a
- * burst of lock requests can't take their connection. A new connection would have to queue behind
- * that burst.
+ * Returns the pool for a request to the URL path `target`. Lease renewals have their own pool.
+ * Otherwise a burst of lock requests could take all the open connections, and a renewal would need
+ * a new connection, which the agent only accepts after those of the burst.
  */
 export function poolFor(socketPath: string, target: string): Agent {
   const key = `${target === '/v1/lease/renew' ? 'renewals' : 'leases'} ${socketPath}`;

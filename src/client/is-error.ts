@@ -4,8 +4,8 @@
 // `quorate/testing`. Each copy has its own error classes, so we compare names, not prototypes.
 
 /**
- * Returns whether `thrown` is our error called `name`. Another package could use the same name, so
- * we also require a `hint`, which all our errors have.
+ * Returns whether `thrown` is the library's error called `name`. Another package could use the same
+ * name, so we also require a `hint`, which each of the library's error classes has.
  */
 export function isError(thrown: unknown, name: string): boolean {
   const { name: thrownName, hint } = Object(thrown) as {

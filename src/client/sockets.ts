@@ -8,8 +8,9 @@ import { createConnection, type Socket } from 'node:net';
 import { basename, dirname } from 'node:path';
 
 /**
- * Matches our socket directories in /tmp, and captures the uid in their name. We must check their
- * owner, because any user could create one first and impersonate the agent.
+ * Matches our socket directories in /tmp, and captures the uid in their name. We must check who
+ * owns such a directory, because any user could create it before the agent does, and then
+ * impersonate the agent.
  */
 const DIRECTORY_IN_TMP = /^\/tmp\/quorate-(\d+)(?:\/quorate-locks)?$/;
 
@@ -28,7 +29,7 @@ export function defaultSockets(
 
 /**
  * Returns the path of the local agent's admin socket: `QUORATE_SOCKET`, or else the first default
- * path that exists and passes `isTrusted`. Falls back to the first default path.
+ * path that exists and passes `isTrusted`. If none does, returns the first default path anyway.
  */
 export function findSocket(env: Readonly<Record<string, string | undefined>>, uid: number): string {
   const defaults = defaultSockets(env, uid);
@@ -39,9 +40,9 @@ export function findSocket(env: Readonly<Record<string, string | undefined>>, ui
 }
 
 /**
- * Returns the first socket that this user may open, or null if there is none. We try the admin
- * socket, then the one for locks, and for `reads` also the read-only one. A missing socket counts
- * as permitted, so this works while the agent is down.
+ * Returns the path of the first socket that this user may open, or null if there is none. We try
+ * the admin socket, then the socket for locks, and for `reads` also the read-only socket. A missing
+ * socket counts as permitted, so the caller still gets a path while the agent is down.
  */
 export function findPermittedSocket(adminPath: string, purpose: 'locks' | 'reads'): string | null {
   const paths = [
@@ -80,9 +81,9 @@ function isForbidden(path: string): boolean {
 }
 
 /**
- * Connects to the agent's socket at `path`. For our directories in /tmp, we check the owner first,
- * and throw an error with the code `foreign-directory` if it is wrong. We also throw if we can't
- * open that directory.
+ * Connects to the agent's socket at `path`. If the socket is in one of our directories in /tmp, we
+ * check that directory first. We throw if we can't open it, and throw an error with the code
+ * `foreign-directory` if it belongs to the wrong user.
  */
 export function openSocket(path: string, timeoutMs?: number): Socket {
   const options = timeoutMs === undefined ? {} : { timeout: timeoutMs };
@@ -91,7 +92,8 @@ export function openSocket(path: string, timeoutMs?: number): Socket {
   try {
     // Connect through the descriptor, so that another user can't swap the directory after our
     // check. We can close the descriptor right away, because `createConnection` resolves the path
-    // synchronously. Systems without /proc rely on the sticky bit of /tmp.
+    // synchronously. On systems other than Linux we use the plain path, and rely on the sticky bit
+    // of /tmp to keep other users from renaming the directory.
     const safePath =
       process.platform === 'linux' ? `/proc/self/fd/${directoryFd}/${basename(path)}` : path;
     return createConnection({ path: safePath, ...options });

@@ -52,8 +52,8 @@ const HEADER = ['LOCK', 'STATE', 'HOLDER', 'TOKEN', 'HELD FOR', 'WAITING'];
 
 /**
  * Returns the locks, with the hosts that are waiting for each. Only voters know who is waiting, so
- * we ask the leader if our agent is quorate but not a voter. `waiting` is null if we can't find
- * out.
+ * if our agent is quorate but not a voter, we ask the leader, which is one of the voters. `waiting`
+ * is null if we can't find out.
  */
 async function locksWithWaiters(
   agent: AgentClient,
@@ -70,7 +70,8 @@ async function locksWithWaiters(
 function rowsOf({ name, holders, stopped, waiting }: LockJson, status: StatusJson): Cell[][] {
   const waiters = waiting === null ? '?' : waiting.join(',');
   const holderRows = holders.map(({ member, token, heldMs }) => {
-    // A fenced host's outdated list still names it as the holder, but it has lost its locks.
+    // If this host is fenced, it has lost its locks, even though our outdated list still names it
+    // as the holder.
     if (status.state === 'fenced' && member === status.name) {
       return ['lost', member, String(token), ''];
     }

@@ -39,8 +39,8 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   const { profile: current, state } = await withAgent(args, io, (agent) => agent.status());
 
   if (wanted !== null) {
-    // We only ask for confirmation if the profile can change. In the other cases we still send the
-    // request, so that the agent can explain why it refuses, if it does.
+    // We only ask for confirmation if the profile can change. Otherwise we send the request without
+    // asking, so that any refusal comes with the agent's explanation.
     const mayChange =
       state !== 'gossip-only' && isProfileName(current) && isLongerProfile(wanted, current);
     if (mayChange && args.yes !== true) {
@@ -58,7 +58,8 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
 
 /** Describes what the user gains and loses by changing the profile. */
 function describeChange(from: ProfileName, to: ProfileName): string {
-  // Only the `wan` profile slows the failure detector down (membership/timeout-scale.ts).
+  // Only the `wan` profile slows the failure detector down (membership/timeout-scale.ts). A failed
+  // host then becomes suspect later, so load balancers keep using it for longer.
   const balancerNote =
     to === 'wan' ? 'It also stays in load balancers about three times as long as with lan.\n' : '';
   return (

@@ -84,8 +84,9 @@ export async function handler(args: TagArgs): Promise<number> {
 }
 
 /**
- * Returns the `withAgent` options for changing tags. If this user can't open the admin socket, they
- * select the socket for locks, which also accepts tags with a TTL (client/sockets.ts).
+ * Returns the `withAgent` options for changing tags. If this user can't open the admin socket, we
+ * use the agent's less privileged socket for locks (client/sockets.ts). That socket accepts tags
+ * too, provided that they have a TTL.
  */
 function permittedSocketOptions({ socket, io }: TagArgs): { readonly only: string | null } {
   const adminPath = socket ?? findSocket(io.env, io.uid);

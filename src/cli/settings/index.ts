@@ -66,7 +66,10 @@ export function readAgentOptions(
     : options;
 }
 
-/** Adds the default state directory, unless it is temporary, for `quorate config show` to print. */
+/**
+ * Returns the settings that `quorate config show` prints, with the default state directory added. A
+ * temporary state directory is left out.
+ */
 function withStateDir(
   { isDev, settingsForDisplay }: AgentOptions,
   env: Environment,

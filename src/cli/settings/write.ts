@@ -7,15 +7,16 @@ const TABLE_HEADER = /^[ \t]*\[\[?[ \t]*["']?[\w.-]+["']?[ \t]*\]/m;
 
 /**
  * Returns `toml` with `name` set to `value`. We replace the setting's line, or else its
- * commented-out example. If there is neither, the new line goes at the top. At the bottom, it could
- * end up inside a table.
+ * commented-out example. If there is neither, we add a line at the top, because a line at the
+ * bottom could become part of the file's last table.
  */
 export function withSetting(toml: string, name: string, value: string | readonly string[]): string {
   const literal = Array.isArray(value)
     ? `[${value.map((item) => JSON.stringify(item)).join(', ')}]`
     : JSON.stringify(value);
   const line = `${name} = ${literal}`;
-  // Settings come before the first table. After that, a line such as `role = "db"` may be a tag.
+  // We only search above the first table. In a table such as `[tags]`, the line `role = "db"` would
+  // define a tag, not the `role` setting.
   const tablesStart = TABLE_HEADER.exec(toml)?.index ?? toml.length;
   const settings = toml.slice(0, tablesStart);
   const tables = toml.slice(tablesStart);
