@@ -1,5 +1,6 @@
 // Detects a wrong wall clock on this host, which could make a periodic job run in the wrong period.
-// About once a minute, we ask three peers for their time. We call that a *round*.
+// About once a minute, we ask three peers for their time. We call that a *round*, and each answer
+// gives us one *comparison*.
 //
 // We use requests because we can measure their delay. A gossiped timestamp doesn't say how long it
 // was on its way.
@@ -28,7 +29,7 @@ export const CLOCK_CHANNEL = {
 } satisfies PeerChannel;
 
 const ROUND_INTERVAL_MS = 55_000;
-/** The least time after a round before `compare` may start another. */
+/** The minimum time between the start of a round and an extra round that `compare` starts. */
 const ROUND_GAP_MS_MIN = 1000;
 const PEERS_PER_ROUND = 3;
 /** How long a comparison stays valid, which is about three rounds. */
@@ -37,7 +38,8 @@ const COMPARISON_TTL_MS = 3 * 60_000;
 const COMPARISONS_MIN = 2;
 const TIMEOUT_MS = 3000;
 /**
- * We report our clock if it is off by more than this. We also ignore answers that take this long.
+ * We report a problem if our clock is off by more than this. We also ignore an answer that takes
+ * this long, because its delay would distort the comparison.
  */
 const CLOCK_SKEW_MS_MAX = 2000;
 
@@ -57,8 +59,8 @@ export class ClockComparison {
   readonly unanswered = new Set<string>();
   readonly #deps: Dependencies;
   /**
-   * Each peer's wall clock minus our monotonic clock, by peer name. Our wall clock is only read
-   * when we compare, so a jump in it shows at once.
+   * Each peer's wall clock minus our monotonic clock, by peer name. These offsets don't depend on
+   * our wall clock, so if it jumps, we notice without asking the peers again.
    */
   readonly #offsets = new Map<string, { readonly offsetMs: number; readonly atMs: number }>();
   #lastRoundAtMs = Number.NEGATIVE_INFINITY;
@@ -98,9 +100,9 @@ export class ClockComparison {
   /**
    * Checks our clock against those of recently asked peers. Returns:
    *
-   * - one of their clocks, if most differ from ours by more than `toleranceMs`;
+   * - one of the differing clocks, if most differ from ours by more than `toleranceMs`;
    * - `unknown` if we have too few comparisons, in which case we ask for more;
-   * - null otherwise.
+   * - null if our clock seems right, or there is no peer to compare it with.
    */
   compare(toleranceMs: number): ComparedClock | 'unknown' | null {
     const peers = peersOf(this.#deps);

@@ -25,7 +25,8 @@ export function createJobsLayer({ core }: Components, started: Notifier): JobsLa
     compareClock: (toleranceMs) => clocks.compare(toleranceMs),
     isReleasingJob: () => [...lockHistory.locks.values()].some(isBeingReleased),
   });
-  // Subscribe late, so that earlier listeners get `lock-lost` before the `job-failed` it causes.
+  // `onLockLost` emits `job-failed` synchronously. We delay subscribing until the layers start, so
+  // that the listeners added before then get `lock-lost` first, and `job-failed` second.
   started.subscribe(() =>
     recorder.subscribe(({ type, member, lock, slot, token }) => {
       if (type === 'lock-lost') jobs.onLockLost(member, lock!, slot!, token!);

@@ -9,10 +9,10 @@
 // quorum/RULES.md). The work starts once the holder sees the entry and still has the lock.
 //
 // - The work never starts twice, because every later holder sees the entry.
-// - A fenced holder doesn't use up the period, because its late write is void. A holder that gets
-//   no answer simply writes again.
-// - If the program exits or is too late to start the work, its host *gives back* the period. It
-//   restores the previous entry, so that another host can run the job.
+// - A write that arrives after its host has lost the lock is void, so it doesn't use up the period.
+//   A holder that gets no answer simply writes again.
+// - If the job's program exits or is too late to start the work, its host *gives back* the period:
+//   the host restores the previous entry, so that another host can run the job.
 // - If the holder fails after its write, nobody can tell whether the work started. The job is not
 //   run again in this period.
 
@@ -36,9 +36,9 @@ export interface PeriodicJobsDependencies
 }
 
 /**
- * The least clock error that we tolerate. Longer periods allow an error of one period. A wrong
- * clock never makes a period start twice. But if a host whose clock is ahead fails, the job pauses
- * until the other clocks catch up.
+ * We tolerate a clock error of one period, but at least this much. A wrong clock never makes a
+ * period start twice. But a host whose clock is ahead records future periods. If that host fails,
+ * the job pauses until the other hosts' clocks pass the last recorded period.
  */
 const CLOCK_TOLERANCE_MS_MIN = 60_000;
 /** If a program exits just as it gets the lock, its host gives the period back within this time. */
@@ -48,8 +48,8 @@ const RELEASE_WAIT_MS_MAX = 2000;
 const RELEASE_POLL_MS = 20;
 /**
  * How long the agent stays up after a job's program has crashed. Only this agent knows of the
- * crash. The job's other programs ask about the run every two seconds, and one of them has to learn
- * of it to report the interrupted run.
+ * crash. Other programs that schedule the job ask about the run every two seconds, and we must
+ * still be there to answer, so that one of them can report the interrupted run.
  */
 const LINGER_AFTER_CRASH_MS = 3000;
 const RESULT_RETRY_MS = 1000;
@@ -78,8 +78,8 @@ export class PeriodicJobs {
   }
 
   /**
-   * Returns the gate (start-gate.ts) that decides whether a client may run the job in this period.
-   * A new job has to wait while the cluster has `jobsMax` jobs.
+   * Returns the *gate* (start-gate.ts) that decides whether a client may run the job in this
+   * period. A new job has to wait while the cluster has `jobsMax` jobs.
    */
   gateFor(
     lock: string,
@@ -125,7 +125,9 @@ export class PeriodicJobs {
     return new Map(runs.map(({ job, period }) => [job, rfc3339(1000 * unixStartOf(period))]));
   }
 
-  /** Returns when each job is next due, by job name. Not every job has told us. */
+  /**
+   * Returns when each job is next due, by job name. A job without a schedule has no `expectedAt`.
+   */
   expectedRuns(): ReadonlyMap<string, { expectedAt?: string }> {
     return new Map(lastRuns(this.#deps.view()).map((run) => [run.job, expectedAtField(run)]));
   }
@@ -184,8 +186,9 @@ export class PeriodicJobs {
   }
 
   /**
-   * Records the result, and then calls `release`. We retry until the result is recorded or the lock
-   * is lost, because a failover delay lets a job end while there is no majority.
+   * Records the result, and then calls `release`. With a failover delay, a job can keep running and
+   * finish while there is no majority to accept the write. So we retry until the result is recorded
+   * or the lock is lost.
    */
   #finish(lock: string, token: number, exitCode: number | null, release: () => void): void {
     const run = this.#lastRunOf(lock);
@@ -223,7 +226,7 @@ export class PeriodicJobs {
   /**
    * Calls `done` once the agent may stop. We first wait briefly until the locks of finished jobs
    * are free. If we stopped with such a lock, the other hosts would report that the job had failed
-   * with its host. We also wait out `LINGER_AFTER_CRASH_MS`.
+   * with its host. If a job's program has just crashed, we also wait out `LINGER_AFTER_CRASH_MS`.
    */
   whenReadyToStop(
     done: () => void,
@@ -251,8 +254,8 @@ export class PeriodicJobs {
     const entry = entryFor(run);
     const entries = this.#deps.view().entries('period');
     const current = entries.find(({ name }) => name === run.job);
-    // Never bring the expiry forward, or a request with a short period could make the cluster
-    // forget a weekly job before its week ends.
+    // Never make the entry expire sooner. Otherwise a request with a short period could make the
+    // cluster forget a weekly job before its week ends.
     const untilS = Math.max(entry.untilS, current?.untilS ?? 0);
     this.#deps.command({ kind: 'entry', entry: { ...entry, untilS } }, () => {
       const callback = this.#pendingWrites.get(key);
@@ -262,8 +265,8 @@ export class PeriodicJobs {
   }
 
   /**
-   * Whether the entry with our token is, or may soon be, in the cluster state. If so, releasing the
-   * lock without giving the period back would make the job miss it.
+   * Whether the entry with our token is, or may soon be, in the cluster state. If so, other hosts
+   * regard the period as used, and the job misses a run unless we start it or give the period back.
    */
   #isCommitted(lock: string, token: number): boolean {
     return this.#lastRunOf(lock)?.token === token || this.#pendingWrites.has(`${lock} ${token}`);
@@ -302,9 +305,10 @@ export class PeriodicJobs {
           cause: 'clock-skew',
         };
       }
-      // Our answer is *provisional* while the period may still be given back. If the holder's
-      // program hangs before it starts the work, its agent gives up after `leaseMs + stopMs +
-      // lagMs`. We add another `leaseMs` for writing the entry and restoring the previous one.
+      // The holder may still give the period back, and until then our answer is *provisional*. If
+      // the holder's program hangs before it starts the work, its agent gives up after the lease,
+      // the time to notice its expiry (`lagMs`) and the time to stop the work (`stopMs`). We add a
+      // second `leaseMs` for writing the entry and restoring the previous one.
       const { leaseMs, stopMs, lagMs } = view().timings;
       const isProvisional = this.#recentHolderOf(lock, last, 2 * leaseMs + stopMs + lagMs) !== null;
       return {
@@ -313,7 +317,8 @@ export class PeriodicJobs {
         ...(isProvisional && { isProvisional }),
       };
     }
-    // Refuse a new job if there is no room for its entry. Without one, it could run twice (R9).
+    // Refuse a new job if there is no room for its entry. Without an entry, the job could run twice
+    // (R9).
     const hasRoom =
       last !== undefined ||
       hasRoomFor(view().entries('period'), entryFor(this.#newRun(lock, period, 0)));
@@ -347,10 +352,10 @@ export class PeriodicJobs {
   /**
    * Returns a reason if this job would take the cluster beyond `jobsMax` jobs.
    *
-   * An entry counts until it has expired by two measures. One is our clock. The other is the start
-   * of the newest period, which `withEntry` uses as the current time when it drops entries, and
-   * which a program can influence. Writes in flight count too, or a burst of requests would all get
-   * in.
+   * The voters drop expired entries without reading a clock: they treat the start of the newest
+   * period as the current time (see `withEntry`). A program can influence that time, so an entry
+   * counts until it has expired both by that time and by our clock. Writes in flight count too, or
+   * a burst of requests would all get in.
    */
   #whyOverQuota(
     lock: string,
@@ -392,7 +397,8 @@ export class PeriodicJobs {
   }
 
   /**
-   * Returns the host that holds the lock for `last`, if it has held it for less than `withinMs`.
+   * Returns the host that still holds the lock with the token of `last`, if it got the lock less
+   * than `withinMs` ago.
    */
   #recentHolderOf(lock: string, last: LastRun, withinMs: number): string | null {
     const nowMs = this.#deps.clock.nowMs();

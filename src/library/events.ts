@@ -12,11 +12,13 @@ const RECONNECT_DELAY_MS = 100;
 
 export interface EventsFilter<Type extends EventType = EventType> {
   /**
-   * Start after the event with this id, such as the `eventId` from `members()`. Pass 0 to start
-   * with the oldest event of the agent's current run. By default, only new events are delivered.
+   * Start after the event with this id, such as the `eventId` from `members()`. Pass 0 to begin
+   * with the oldest event since the agent last started. By default, only new events are delivered.
    */
   readonly since?: number | undefined;
-  /** Deliver only events of these types. `lost` is always delivered. */
+  /**
+   * Deliver only events of these types. `lost`, which reports missed events, is always delivered.
+   */
   readonly types?: readonly Type[] | undefined;
   readonly signal?: AbortSignal | undefined;
 }

@@ -19,7 +19,10 @@ const HEADER = [
   'SERVICES',
   'TAGS',
 ];
-/** Tags go below their rows if they would have to wrap at less than this width. */
+/**
+ * Tags go below their rows if the TAGS column would be narrower than this, and they don't fit in
+ * it.
+ */
 const TAGS_WIDTH_MIN = 24;
 
 const STATE_COLORS: Readonly<Record<MemberJson['state'], Color>> = {
@@ -71,8 +74,8 @@ export function membersTable(io: Io, { members, self }: MembersJson): string {
 }
 
 /**
- * Whether a member is gossip-only, fenced or not yet in a cluster. Its agent then can't tell where
- * services may run.
+ * Whether a member only gossips (`--role gossip`), is fenced, or isn't in a cluster yet. Such a
+ * member's agent can't tell where services may run.
  */
 function isOutsideQuorum({ isGossipOnly, state, ineligibleReason }: MemberJson): boolean {
   return isGossipOnly || state === 'fenced' || ineligibleReason === 'no-cluster';
@@ -133,8 +136,8 @@ function commonCells(member: MemberJson): Cell[] {
 function stateCell(member: MemberJson): Cell {
   const { state, isReachable, isUnstable } = member;
   if (isReachable && isUnstable) return { text: `${state}, unstable`, color: 'yellow' };
-  // Downtime is normally the age of the last heartbeat. For a gossip-only host in a large cluster,
-  // that can be minutes even while it is healthy, so we count from its change of state.
+  // Downtime is normally the age of the last heartbeat. But in a large cluster, even a healthy
+  // gossip-only host's heartbeat can be minutes old, so we count from its change of state.
   const downMs = member.isGossipOnly ? Date.now() - Date.parse(member.changedAt) : member.ageMs;
   return {
     text: isReachable ? state : `${state} ${shortDuration(downMs)}`,

@@ -14,8 +14,8 @@ import type { MemberJson } from '../../api-types.ts';
 type Server = Pick<MemberJson, 'state' | 'isReachable' | 'isUnstable'>;
 
 /**
- * Returns the servers to leave out: either all unstable ones, or none. `servers` must include those
- * that are down, since their traffic also falls to the stable ones.
+ * Returns the servers to leave out: either all unstable ones, or none. `servers` must include the
+ * servers that are down, since the stable ones have to carry their traffic too.
  */
 export function unstableToLeaveOut<S extends Server>(
   servers: readonly S[],
