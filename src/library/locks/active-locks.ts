@@ -1,13 +1,14 @@
 // Drives all the locks of one thread from a single timer, and has them renew their leases together.
 // With a timer each, a hundred locks would wake the program a hundred times as often.
 //
-// Each lock has a *holder*, the state machine in run/lease-holder.ts. It takes inputs and returns
-// effects to carry out.
+// Each lock has a *holder*, the state machine in run/lease-holder.ts, which decides when to renew
+// the lease and when the lock is lost. It takes inputs and returns effects to carry out.
 //
-// - A *tick* is the input that makes the holder check its deadline.
-// - A *reminder* is the input that makes it renew now.
-// - *Confirming* is renewing with a blocking request. A holder asks for it after the event loop has
-//   stalled.
+// - A *tick* is the periodic input that makes the holder check whether its lease has expired or is
+//   due for renewal.
+// - A *reminder* is the input that makes the holder renew now.
+// - *Confirming* is renewing with a blocking request. A holder asks to confirm after the event loop
+//   has stalled.
 
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
 import { HOST_CLOCKS, type Instant, instantOf } from '../../run/deadline.ts';
@@ -81,8 +82,8 @@ class ActiveLocks {
 
   /**
    * Renews all locks from the agent at `socketPath` in one blocking request. A blocked event loop
-   * delays all locks alike, so they tend to need this at the same time. If each one asked a hung
-   * agent separately, the timeouts would add up.
+   * delays all locks alike, so they tend to need confirming at the same time. If each lock asked a
+   * hung agent separately, the timeouts would add up.
    */
   confirmAll(socketPath: string, timeoutMs: number): void {
     const locks = this.#locksFrom(socketPath);
@@ -109,11 +110,11 @@ export const activeLocks = new ActiveLocks();
 let lastInstant: Instant | null = null;
 
 /**
- * Returns the current time, cached for up to a millisecond. An `Instant` includes the boot clock,
- * which we read from /proc. Doing that for each lock would cost more than the rest of a tick.
+ * Returns the current time, cached for up to a millisecond. An `Instant` includes the uptime, which
+ * we read from /proc. Reading it for each lock would cost more than the rest of a tick.
  *
- * The cache can hide a suspend that begins within that millisecond. That is harmless: the next tick
- * sees it, as if it had begun a moment later.
+ * If the machine is suspended within that millisecond, the cached time hides the suspend. That is
+ * harmless: the next tick notices the suspend, as if it had begun a moment later.
  */
 export function recentInstant(): Instant {
   if (lastInstant === null || Math.floor(HOST_CLOCKS.hrMs()) !== Math.floor(lastInstant.hrMs)) {

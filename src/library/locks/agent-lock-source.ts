@@ -1,11 +1,11 @@
-// Obtains locks from the local agent. This is the `LockSource` behind `connect()`. lock-source.ts
-// documents its methods, and defines a job's *tick*.
+// Obtains locks from the local agent. This is the `LockSource` behind `connect()`, and
+// lock-source.ts documents its methods. A job's *tick* is the scheduled time of one run.
 //
 // A request takes these steps:
 //
 // 1. Wait behind this program's other requests for the lock (lock-queue.ts). `ifAvailable` skips
 //    this step.
-// 2. Wait for a permit to contact the agent (permits.ts).
+// 2. Wait for one of the *permits* that limit our concurrent requests (permits.ts).
 // 3. Read the agent's answers until it grants the lock (await-decision.ts).
 // 4. *Take up* the grant by renewing the lease once (held-lock.ts). Now the work may start.
 //
@@ -44,9 +44,9 @@ const BUSY_RETRY_MS = 1000;
 /** How long a request with `ifAvailable` waits for a decision. */
 const IF_AVAILABLE_TIMEOUT_MS = 5000;
 /**
- * How often we check whether a job on another host has finished. Keep this below
- * `LINGER_AFTER_CRASH_MS` (jobs/periodic-jobs.ts). Only that host's agent knows whether the job
- * crashed, and it may shut down after that time.
+ * How often we check whether a job on another host has finished. If the job crashes, only that
+ * host's agent knows, and a stopping agent stays up for just `LINGER_AFTER_CRASH_MS`
+ * (jobs/periodic-jobs.ts) to tell us. So keep this interval shorter than that.
  */
 const JOB_POLL_MS = 2000;
 
@@ -57,8 +57,8 @@ type AttemptResult =
   | ObtainResult
   | { readonly kind: 'retry'; readonly afterMs: number }
   /**
-   * This user may not use the socket that we chose before the agent had started. The next attempt
-   * uses another of the agent's sockets.
+   * We chose a socket before the agent had started, and this user turns out to have no access to
+   * it. The next attempt uses another of the agent's sockets.
    */
   | { readonly kind: 'wrong-socket' };
 
@@ -79,7 +79,7 @@ export class AgentLockSource implements LockSource {
   #hasWarnedOfMissedGrants = false;
   /**
    * One reporter for each `onTrouble` callback. All runs of a scheduled job pass the same callback,
-   * so they report an outage only once between them.
+   * so they share a reporter, and the job reports an outage only once.
    */
   readonly #reporters = new WeakMap<OnTrouble, TroubleReporter>();
 
@@ -135,8 +135,8 @@ export class AgentLockSource implements LockSource {
       ' ',
     );
     const result = await waitInQueue(key, {
-      // A request for a tick keeps its place to itself: even when canceled, it must learn whether
-      // the tick has run.
+      // No other request may take over from a request for a tick. Even when canceled, that request
+      // needs the agent's answer, to learn whether another program has run the tick.
       takeoverKey: atS === undefined ? String(keepsWaiting) : null,
       onWait,
       waitSignal,
@@ -226,9 +226,9 @@ export class AgentLockSource implements LockSource {
       const isDenied = error instanceof ApiUnreachable && error.code === 'permission-denied';
       if (isDenied && this.#lockClient.socketPath !== socketPath) return { kind: 'wrong-socket' };
 
-      // `too-many-leases` is temporary, but a plain request fails on it, since its caller can ask
-      // for fewer locks. `hold` and `schedule` retry, or another program could end their work by
-      // using up the host's leases.
+      // `too-many-leases` is temporary, but we pass it to the caller of `request` or `acquire`, who
+      // can ask for fewer locks. `hold` and `schedule` must retry instead. Otherwise another
+      // program could end them for good by using up the host's leases.
       if (!isTemporary(error) || (hasTooManyLeases(error) && !options.keepsWaiting)) throw error;
       observer.onTemporaryError(error);
       return { kind: 'retry', afterMs: error instanceof ApiError ? BUSY_RETRY_MS : RETRY_MS };
@@ -250,8 +250,9 @@ export class AgentLockSource implements LockSource {
       onAnswer: (message) => {
         this.#hasAnswered = true;
         lastErrorMessage = null;
-        // A grant, or a `wait` message with a `cause`, shows that the agent is working. Without a
-        // `cause`, it can't grant any lock, for example because it isn't quorate.
+        // A `wait` message without a `cause` means that the agent can't grant any lock, for example
+        // because it isn't quorate. A grant, or a message with a `cause`, shows that the agent is
+        // working.
         if (isHeld(message) || message.cause !== undefined) reporter.endOutage();
         else this.#reportTrouble(reporter, notQuorateError(message.reason));
       },
@@ -287,8 +288,8 @@ export class AgentLockSource implements LockSource {
   }
 
   /**
-   * Passes an error to the reporter. Two errors are urgent: the host has too many leases, or the
-   * agent has never answered us and seems to be down.
+   * Passes an error to the reporter. Two errors are urgent, and are reported without the usual
+   * delay: the host has too many leases, or the agent has never answered us and seems to be down.
    */
   #reportTrouble(reporter: TroubleReporter, error: ApiUnreachable | ApiError): void {
     reporter.recordFailure(
@@ -346,15 +347,16 @@ export class AgentLockSource implements LockSource {
     for (;;) {
       try {
         const { turns, lastRun } = await this.#fetchHistory(name);
-        // `lastRun` is the fencing token of the latest run. Keep the first one that we see, in case
-        // another run starts. `turns` lists the lock's recent holders.
+        // `turns` has an entry for each recent holder of the lock, and `lastRun` is the fencing
+        // token of the latest run. We keep the token from the first answer, so that we still follow
+        // the same run if another one starts.
         runToken ??= lastRun;
         const turn = turns.find(({ token }) => token === runToken);
         if (turn === undefined) return false;
         if (turn.isLost) return true;
         if (turn.endedAt !== null) {
-          // Only the agent on the job's host knows whether the program crashed, so ask it. If it
-          // doesn't answer, this throws and we retry.
+          // The lock was released, but the job's program may have crashed. Only the agent on the
+          // job's host knows, so ask that agent. If it doesn't answer, this throws and we retry.
           const holderHistory = await this.#fetchHistory(name, turn.member);
           return holderHistory.turns.some(({ token, isLost }) => token === runToken && isLost);
         }
@@ -448,11 +450,12 @@ class RequestPermit {
 
   onMessage(message: LeaseMessageJson): void {
     // Give the permit back if we have to wait for the lock's holder. The holder may be this
-    // program, waiting for a permit for another lock, and then we would deadlock.
+    // program, and may need another lock to finish. If waiting requests kept all the permits, it
+    // could never request that lock.
     if (!isHeld(message) && message.cause !== 'deciding') this.#release();
-    // `deciding` means that the lock is free and about to be assigned. Even that can wait for other
-    // holders, if the cluster is at its limit of locks. So we keep the permit for one lease
-    // duration at most.
+    // `deciding` means that the lock is free and about to be assigned. But if the cluster is at its
+    // limit of locks, the assignment waits until another lock is released. So we keep the permit
+    // for one lease duration at most.
     this.#timer ??= setTimeout(this.#release, message.leaseMs);
   }
 

@@ -14,7 +14,7 @@ export type Decision =
   | UnavailableResult
   /** The caller has stopped waiting. */
   | { readonly kind: 'canceled' }
-  /** The stream has ended, so we have to ask again. */
+  /** The agent's stream of answers ended without a decision, so we have to ask again. */
   | { readonly kind: 'undecided' };
 
 /** What one message means for this request. */
@@ -51,8 +51,8 @@ export async function awaitDecision(
       if (answer.kind === 'waiting' || answer.kind === 'refused') explainWait(message, options);
     }
   } catch (error) {
-    // Canceling closes the stream, which may make `next` throw. Ignore that if another program has
-    // the tick. The caller then gets `done`, and doesn't report the run as missed.
+    // Canceling closes the stream, which may make `next` throw. If another program has the tick, we
+    // ignore the error and return `done`, so that the caller doesn't report the run as missed.
     const isTickTaken = signal.aborted && answer.kind === 'provisionally-run';
     if (!isTickTaken) throw error;
   } finally {
@@ -75,7 +75,8 @@ function interpret(message: LeaseMessageJson, options: ObtainOptions): Answer {
     };
   }
   if (!options.ifAvailable || cause === 'deciding') return { kind: 'waiting' };
-  // Any other cause means that this host can't hold locks just now.
+  // `drained`, or no cause at all, means that this host can't hold locks right now. We report both
+  // as `fenced`.
   return { kind: 'refused', reason: cause === 'taken' || cause === 'stopped' ? cause : 'fenced' };
 }
 
@@ -87,8 +88,8 @@ function explainWait(message: LeaseMessageJson, { onWait }: ObtainOptions): void
 }
 
 /**
- * Turns the last answer into a decision. A canceled request still gets `done` if another program
- * has its tick, so that the run doesn't count as missed.
+ * Turns the last answer into a decision. If another program has the tick, the decision is `done`
+ * (already run) even for a canceled request, so that the run doesn't count as missed.
  */
 function decide(lastAnswer: Answer, isCanceled: boolean): Decision {
   if (lastAnswer.kind === 'already-run') return unavailable('done');

@@ -1,5 +1,6 @@
-// Renews leases synchronously. After its event loop was blocked, a program must find out whether it
-// still holds its locks before its callbacks run again (run/lease-holder.ts says why).
+// Renews leases synchronously. While a program's event loop is blocked, its leases may expire, and
+// another host may take its locks. So the program must find out whether it still holds them before
+// its callbacks run again. An asynchronous request would let the callbacks run in the meantime.
 //
 // Node has no blocking sockets. But a Unix socket connects at once, so we can write the request to
 // its file descriptor, and poll the descriptor for the answer.

@@ -28,7 +28,8 @@ type Phase =
   | 'closed';
 
 /**
- * A request, a run of a job, or a whole schedule that `close` waits for. `name` is its lock's name.
+ * Work that `close` waits for: a request, one run of a job, or a whole schedule. `name` is the
+ * lock's name, and `graceMs` is the time that the work gets to end once it is told to stop.
  */
 interface PendingWork {
   readonly name: string;
@@ -118,8 +119,8 @@ export class Closing {
   }
 
   /**
-   * Stops the jobs and then all other work, and waits for both. Each wait has a timeout, or a
-   * callback that awaits `close` would wait for itself forever.
+   * Stops the jobs and then all other work, and waits for both. Each wait has a timeout, because a
+   * callback that awaits `close` would otherwise wait for itself forever.
    */
   async close(): Promise<void> {
     if (this.#phase === 'open') this.#startFirstPhase();

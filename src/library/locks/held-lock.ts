@@ -2,12 +2,14 @@
 // its lease is lost (R4 in quorum/RULES.md).
 //
 // The *holder*, a state machine in run/lease-holder.ts, decides when the callback may start and
-// when the lock is lost. This file connects it to the agent, the clock and the callback's `signal`.
-// active-locks.ts defines ticks, reminders and confirming.
+// when the lock is lost. This file connects the holder to the agent, the clock and the callback's
+// `signal`. The holder checks its lease on each periodic *tick*, and renews at once on a
+// *reminder*. (`lastTick` is unrelated: it is the scheduled time of a job's previous run.)
 //
 // Before the callback may start, we *take up* the grant by renewing the lease once. After a loss,
-// the callback must return within T_stop, the cluster's stop time. If it doesn't, we print a
-// warning. With `overrun: 'kill'`, a *guard* process kills ours instead (process-guard.ts).
+// the callback has *T_stop* to return, and then another host may get the lock. If the callback
+// takes longer, we print a warning. With `overrun: 'kill'`, a *guard* process kills this process
+// instead (process-guard.ts).
 
 import type { LeaseHeldJson } from '../../api-types.ts';
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
@@ -20,7 +22,7 @@ import type { ObtainedLock } from './lock-source.ts';
 import { permitsFor } from './permits.ts';
 import { processGuard } from './process-guard.ts';
 
-/** The part of T_stop that is reserved for killing the process (R4). */
+/** The guard kills this process this much before T_stop ends, since killing takes time (R4). */
 const KILL_RESERVE_MS = 100;
 /** The timeout for taking up a grant, in lease durations. */
 const TAKE_UP_TIMEOUT_LEASES = 2;
@@ -38,8 +40,8 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   /** True for `overrun: 'kill'`. */
   readonly #isGuarded: boolean;
   /**
-   * How long the work may continue after a planned stop, such as a move of the lock, before we
-   * abort its signal. A loss aborts the signal at once.
+   * How long the work may continue before we abort its signal, once the agent has asked for a
+   * *planned stop*, for example to move the lock. A loss aborts the signal at once.
    */
   finishMs: number;
   #finishTimer: NodeJS.Timeout | undefined;
@@ -96,9 +98,9 @@ export class HeldLock implements ObtainedLock, ActiveLock {
     });
     const cancel = (): void => this.#resolveTakeUp(false);
     waitSignal.addEventListener('abort', cancel);
-    // A slow program may read every renewal's answer too late, when it has already expired. Without
-    // this timeout, the callback would never start, yet our renewals would keep the lock from other
-    // hosts.
+    // The callback only starts if we read a renewal's answer before the renewed lease has run out.
+    // A slow program may be too late every time. Without this timeout, its callback would never
+    // start, yet its renewals would keep the lock from other hosts.
     const timeout = setTimeout(cancel, TAKE_UP_TIMEOUT_LEASES * this.#grant.leaseMs);
     activeLocks.add(this);
     this.step({ kind: 'message', message: this.#grant });
@@ -117,10 +119,10 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   }
 
   tick(): readonly HolderEffect[] {
-    // A tick may make the holder confirm its lease, which blocks the event loop. Running callbacks
-    // of other locks could then fail to stop in time. So a lock that we haven't taken up yet may
-    // only start a confirmation if no callback is running. It still takes part in the others'
-    // (`confirmAll`).
+    // A tick may make the holder *confirm* its lease, with a request that blocks the event loop.
+    // Running callbacks of other locks could then fail to stop in time. So a lock that we haven't
+    // taken up yet may only start a confirmation if no callback is running. The lock is still
+    // renewed when another lock confirms (`confirmAll`).
     const mustNotBlock = this.holder.phase === 'granted' && runningLocks.size > 0;
     return this.step({ kind: 'tick', mustNotBlock });
   }
@@ -137,9 +139,9 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   }
 
   async release(exitCode: number | null): Promise<void> {
-    // We wait for a permit (permits.ts), and then for the agent's answer, until the lease ends.
-    // Hanging up sooner would only add to a slow agent's work. If no permit comes in time, we send
-    // the release without one.
+    // We wait for our turn to contact the agent (permits.ts), and then for the agent's answer. Both
+    // waits may last until the lease ends, because hanging up sooner would only add to a slow
+    // agent's work. If we get no permit by then, we send the release anyway.
     const timeoutMs = Math.floor(this.remainingMs());
     const giveUpAtMs = HOST_CLOCKS.hrMs() + timeoutMs;
     const wasLost = this.holder.phase === 'lost';
@@ -163,9 +165,9 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   step(input: HolderInput): readonly HolderEffect[] {
     if (!activeLocks.has(this)) return [];
     const effects = this.holder.step(input, recentInstant());
-    // Ticks and reminders are frequent, so skip the guard's update for them unless they send a
-    // renewal. A renewal can move the kill time: until the callback starts, it counts from our
-    // latest renewal request.
+    // Ticks and reminders are frequent, so we only update the guard for them if they send a
+    // renewal. Until the callback starts, the kill time counts from our latest renewal request, so
+    // sending a renewal moves that time.
     const isTickOrReminder = input.kind === 'tick' || input.kind === 'reminder';
     const mayHaveMovedKillTime = !isTickOrReminder || effects[0]?.kind === 'renew';
     if (this.#isGuarded && mayHaveMovedKillTime) this.#updateGuard();
@@ -225,8 +227,8 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   /** Tells the guard when to kill the process for this lock, or that there is no need to. */
   #updateGuard(): void {
     if (this.holder.phase === 'waiting') return processGuard.cancelKill(this);
-    // `afterLossMs` is only for the guard's message. It is normally just under T_stop, but can be
-    // longer if the machine was paused.
+    // `afterLossMs` is the time from the loss to the kill, and only appears in the guard's message.
+    // It is normally just under T_stop, but can be longer if the machine was paused.
     const overdueMs = -this.holder.leftMs(recentInstant());
     const afterLossMs = Math.max(this.holder.stopMs - KILL_RESERVE_MS, overdueMs);
     processGuard.killIn(this, this.#killInMs(), this.holder.phase === 'lost' ? afterLossMs : null);
@@ -245,8 +247,8 @@ export class HeldLock implements ObtainedLock, ActiveLock {
         else this.step({ kind: 'message', message });
       }
     } catch {
-      // The agent has exited or hung. Unless a renewal succeeds, the holder's deadline ends the
-      // lock.
+      // The agent has exited or hung. Unless a renewal succeeds, the lease runs out, and the holder
+      // then reports the loss.
     }
     this.#resolveTakeUp(false);
   }

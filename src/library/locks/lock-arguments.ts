@@ -1,7 +1,8 @@
 // Checks the arguments of lock requests and scheduled jobs.
 //
-// We are strict, because plain JavaScript can pass anything. If we ignored a misspelled `overrun:
-// 'kill'`, the program would seem fine until two hosts did the same work at once.
+// We are strict, because plain JavaScript can pass anything. If we ignored a typo such as `overun`
+// for `overrun`, a program that outlives its lock wouldn't be killed, and two hosts could do the
+// same work at once.
 
 import { isDate } from 'node:util/types';
 import { GRACE_MS } from '../../api-types.ts';

@@ -1,13 +1,15 @@
 // Queues this program's requests for the same lock.
 //
 // A program may request one lock a thousand times at once, and each request that waits at the agent
-// costs a connection. So only the oldest goes to the agent, and the rest wait here. Each lock and
-// set of options has its own queue. A single queue could deadlock, because a program may hold one
-// lock until it gets another.
+// costs a connection. So only the oldest goes to the agent, and the rest wait here.
 //
-// When the oldest request is canceled, the next one *takes over* its place at the agent. This
-// matters if requests have timeouts: in a long queue, each reaches the front with little time left.
-// If each had to start over at the agent, they would all time out before their grants.
+// Each lock and set of options has its own queue, because a shared queue could deadlock. Suppose
+// the program holds lock X, and needs lock Y to finish. Its request for Y must not wait behind a
+// second request for X.
+//
+// When the oldest request is canceled, the next request *takes over* its place at the agent. This
+// matters if requests have timeouts: in a long queue, each request reaches the front with little
+// time left. If each had to start over at the agent, they would all time out before their grants.
 
 import type { ObtainOptions, ObtainResult } from './lock-source.ts';
 
@@ -15,8 +17,8 @@ type OnWait = ObtainOptions['onWait'];
 
 interface QueuedRequest {
   /**
-   * A request can only take over from one with the same key. Null rules out a takeover in either
-   * direction.
+   * A request can only take over from a request with the same `takeoverKey`. With null, the request
+   * neither takes over nor is taken over.
    */
   readonly takeoverKey: string | null;
   readonly onWait: OnWait;
@@ -43,7 +45,8 @@ const queues = new Map<string, Queue>();
 
 /**
  * Adds a request to the queue named `key`. Resolves with the agent's decision, once all earlier
- * requests in that queue have ended.
+ * requests in that queue have ended. Rejects if the request fails, and normally also if it is
+ * canceled (see `cancel`).
  */
 export function waitInQueue(key: string, request: QueuedRequest): Promise<ObtainResult> {
   const { onWait, waitSignal } = request;
@@ -93,8 +96,9 @@ async function serve(key: string, queue: Queue): Promise<void> {
 }
 
 /**
- * Handles a canceled request, which normally just leaves the queue. If it is at the agent and the
- * next request can't take over, we abort it there, and `serve` settles it.
+ * Handles a canceled request, which normally just leaves the queue. The exception is the request at
+ * the agent, if no other can take over. We then abort the call to the agent, and `serve` passes
+ * that call's result to the request.
  */
 function cancel(queue: Queue, waiter: Waiter): void {
   const [oldest, next] = queue.waiters;

@@ -66,8 +66,8 @@ export class LockRequester {
       try {
         if (!isBrief) onWait?.({ reason: escapeText(reason), holder });
       } catch (thrown) {
-        // Don't rethrow: lock-queue.ts notifies all requests for this lock in one loop, and an
-        // error would break it.
+        // Don't rethrow: lock-queue.ts notifies all requests for this lock in one loop, so an error
+        // would keep the remaining requests from being notified.
         process.emitWarning(`onWait for the lock ${name} failed: ${thrown}`, {
           code: 'QUORATE_WORK_FAILED',
         });

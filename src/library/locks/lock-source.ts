@@ -1,6 +1,6 @@
 // Defines `LockSource`, where a program's locks come from: the agent (agent-lock-source.ts), or an
-// in-memory fake in `quorate/testing`. A source only obtains locks. Both share the code that runs
-// work under a lock, so tests behave like production.
+// in-memory fake in `quorate/testing`. A source only obtains locks. The code that runs work under a
+// lock is the same for both sources, so tests behave like production.
 //
 // A *tick* is the scheduled time of one run of a job. The cluster grants a job's lock once per
 // tick. Each run also sets the job's *deadline*. If the next run hasn't started by then, the agents
@@ -42,7 +42,10 @@ export interface ObtainOptions extends Omit<LockOptions, 'signal' | 'onWait'> {
    * - Another program was granted our tick, but may not have started the job yet.
    */
   readonly keepsWaiting: boolean;
-  /** How long the work may continue in a planned stop before its signal aborts. Default: 0. */
+  /**
+   * How long the work may continue before its signal aborts, if the agent asks it to stop, for
+   * example to move the lock. Default: 0.
+   */
   readonly finishMs?: number;
   /** The job's next deadline in Unix milliseconds, or 0 if no run is expected after `tick`. */
   readonly nextByMs?: number;
@@ -81,8 +84,8 @@ export interface LockSource {
   /** Waits for the lock. With `ifAvailable` or `tick`, the result may be `unavailable`. */
   obtain(name: string, options: ObtainOptions, waitSignal: AbortSignal): Promise<ObtainResult>;
   /**
-   * Waits until the job's last run is known, and returns it. Returns null if it has never run, or
-   * the agent is gossip-only.
+   * Waits until the job's last run is known, and returns it. Returns null if the job has never run,
+   * or if the agent is gossip-only and so has no locks.
    */
   lastRun(
     name: string,
@@ -98,8 +101,9 @@ export interface LockSource {
   wasInterrupted(name: string, waitSignal: AbortSignal): Promise<boolean>;
   /**
    * Claims the right to report a problem with `tick`, so that only one program in the cluster
-   * reports it. The claim has succeeded if the result is before `tick`. The result is then the last
-   * tick that was reported, in Unix milliseconds, or minus infinity if there is none.
+   * reports it. If the claim succeeds, returns the last earlier tick that was reported, or minus
+   * infinity if there is none. Otherwise returns a time that isn't before `tick`. Times are in Unix
+   * milliseconds.
    */
   claimReport(
     name: string,
@@ -115,8 +119,8 @@ export interface LastScheduledRun {
   /** The run's tick, in Unix milliseconds. */
   readonly atMs: number;
   /**
-   * When the next run was expected at the time, or 0 if none was. The schedule may have been edited
-   * since, so this needn't be one of its ticks.
+   * The tick that was expected to follow this run, or 0 if there was none. The schedule may have
+   * been edited since, so this needn't be a tick of the current schedule.
    */
   readonly nextMs: number;
 }
@@ -133,8 +137,8 @@ export interface AdjacentTicks {
 export type JobProblem = 'failed' | 'missed';
 
 /**
- * Returns the name of the internal lock behind `claimReport`. A program requests it with the
- * affected tick, and only one program is granted that tick.
+ * Returns the name of the internal lock behind `claimReport`. Each program requests this lock for
+ * the tick that had the problem. The lock is granted once per tick, so only one program reports it.
  */
 export function nameOfReportLock(name: string, problem: JobProblem): string {
   return `:${problem}:${name}`;

@@ -1,12 +1,12 @@
 // Limits how many lock requests and releases this program sends to its agent at a time.
 //
-// A hundred at once can keep a slow agent too busy to renew the locks that we already hold. So each
-// request or release waits here for a *permit*. Renewals need none.
+// A hundred requests at once can keep a slow agent too busy to renew the locks that we already
+// hold. So each request or release waits here for a *permit*. Renewals don't need a permit.
 //
 // Permits normally go to the oldest waiter. That fails if requests with timeouts arrive faster than
-// the agent grants them: the oldest is always about to time out, so none gets its lock. So while
-// requests are being canceled, most permits go to the newest waiter ("adaptive LIFO" in Maurer's
-// "Fail at Scale"). lock-queue.ts still keeps requests for the same lock in order.
+// the agent grants them: the oldest waiter is then always about to time out, so no request gets its
+// lock. So while requests are being canceled, most permits go to the newest waiter ("adaptive LIFO"
+// in Maurer's "Fail at Scale"). lock-queue.ts still keeps requests for the same lock in order.
 
 /**
  * The number of permits in each semaphore. More would let the voters decide more locks at once, but
@@ -22,8 +22,9 @@ const NEWEST_IN_A_ROW_MAX = 7;
 const semaphores = new Map<string, Semaphore>();
 
 /**
- * Returns the semaphore for requests or releases to one agent. Releases have a separate one,
- * because the requests that hold permits may be waiting for a release.
+ * Returns the semaphore for requests or releases to one agent. Releases have their own semaphore.
+ * Otherwise requests could use up the permits while they wait for a lock that we are trying to
+ * release.
  */
 export function permitsFor(purpose: 'request' | 'release', socketPath: string): Semaphore {
   const key = `${purpose} ${socketPath}`;

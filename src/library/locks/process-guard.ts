@@ -5,8 +5,8 @@
 // its result after another host has taken the lock. So a second process, the *guard*
 // (run/deadline-guard.ts), kills ours at a deadline. Each renewal postpones that deadline.
 //
-// The locks of a thread share one guard, which watches their earliest deadline. We start it at the
-// first request, because it takes longer to start than the voters take to grant a lock.
+// The locks of a thread share one guard, which watches their earliest deadline. Starting the guard
+// takes longer than getting a lock, so we start it at the first request rather than at the grant.
 
 import { hrMs } from '../../base/boot-clock.ts';
 import { DeadlineGuard } from '../../run/deadline-guard.ts';
@@ -26,9 +26,9 @@ interface KillDeadline {
   readonly afterLossMs: number | null;
 }
 
-// The shell script with which the guard kills us. Our pid may have been reused if we have already
-// exited, so the script first checks that it is still the guard's parent. The parent's pid is the
-// second field after the name in /proc/PID/stat.
+// The shell script with which the guard kills us. If we have already exited, another process may
+// have our pid. So the script first checks that the pid is still that of the guard's parent. The
+// parent's pid is the second field after the name in /proc/PID/stat.
 const KILL_SCRIPT = `read -r line <"/proc/$$/stat"
 set -- \${line##*) }
 [ "\${2:-$program}" = "$program" ] && kill -s KILL "$program" && echo "$killed: $note
@@ -63,8 +63,9 @@ class ProcessGuard {
       killScript: KILL_SCRIPT,
       nodeKillScript: NODE_KILL_SCRIPT,
       env: { program: String(process.pid), ...MESSAGES },
-      // The pipe to the guard also closes if only this worker thread exits. Its callbacks stop with
-      // it, so the rest of the process may live.
+      // Don't kill the process when the pipe to the guard closes. That also happens if only this
+      // worker thread exits. The thread's callbacks stop with it, so the other threads may keep
+      // running.
       killsAtPipeEnd: false,
       killInMs: () => {
         this.#sentDeadlineMs = this.#earliestDeadline()?.[1].killsAtMs ?? Number.POSITIVE_INFINITY;

@@ -6,7 +6,8 @@
 //
 // Nor should we interrupt work that is about to succeed. If `close()` aborted the signal at once,
 // `request()` would reject for a payment that completes a moment later, and the caller would pay
-// again. So in a planned stop, requests and jobs first get time to finish (`Task.finishMs`).
+// again. So in a *planned stop*, such as `close()` or a move of the lock, requests and jobs first
+// get time to finish (`Task.finishMs`).
 
 import { setMaxListeners } from 'node:events';
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
@@ -45,7 +46,8 @@ export async function runUnderLock<T>(obtained: ObtainedLock, work: Work<T>): Pr
 
   let exitCode = 1;
   try {
-    // Another lock's callback may have blocked the event loop since we obtained this one.
+    // Another lock's callback may have blocked the event loop since we obtained this lock, so the
+    // lease may have expired unnoticed.
     obtained.checkLease();
     signal.throwIfAborted();
     const running = callback(lock);
@@ -100,11 +102,12 @@ export function toAcquiredLock(
 const linkableSignals = new WeakSet<AbortSignal>();
 
 /**
- * Makes `inner` abort along with `signal`, if that is the lock signal of a running job or request.
+ * Makes `inner` abort along with `signal`, if `signal` belongs to the lock of a running job or
+ * request.
  *
- * Suppose a job requests a second lock with its own signal, and then watches only the inner lock's
- * signal. Without this link, it would miss the loss of the job's lock, and run alongside the next
- * holder.
+ * Suppose a job requests a second, inner lock, and passes its own lock's signal with the request.
+ * It then watches only the inner lock's signal. Without this link, the job would miss the loss of
+ * its own lock, and run alongside the next holder.
  */
 export function abortWithOuterLock(signal: AbortSignal | undefined, inner: ObtainedLock): void {
   if (signal === undefined || !linkableSignals.has(signal) || inner.signal.aborted) return;
@@ -176,8 +179,8 @@ export function isCausedByStop(error: unknown, stop: AbortSignal): boolean {
 }
 
 /**
- * Whether `error` only says that the lock's signal aborted with `code`. It is false if the callback
- * also threw an error of its own, other than an abort error.
+ * Whether `error` means nothing more than that the lock's signal aborted with `code`. Returns false
+ * if the callback also threw an error of its own, other than an abort error.
  */
 export function isInterruption(error: unknown, code: LockErrorCode): boolean {
   if (!(error instanceof LockError) || error.code !== code) return false;

@@ -1,8 +1,9 @@
 // Warns a program that seems to be waiting for itself.
 //
 // Locks aren't reentrant. A callback that awaits a request for its own lock hangs forever, and
-// keeps the lock from all other hosts. We can only warn, because we can't tell who awaits a
-// request. It may come from an unrelated handler, which is fine.
+// keeps the lock from all other hosts. We can only warn, because we can't tell which code awaits a
+// request. The request may come from an unrelated handler, which will get the lock once the
+// callback returns.
 
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
 
@@ -17,8 +18,9 @@ export const obtainedLocks = new Set<{ readonly name: string }>();
 const reportedLocks = new WeakSet<object>();
 
 /**
- * Warns after `WARN_AFTER_MS` if this thread has held all slots of the lock for that whole time.
- * Call this when a request starts to wait, and call the returned function when the wait is over.
+ * Warns after `WARN_AFTER_MS` if this thread has held all slots of the lock for that whole time,
+ * unless we have already warned about these locks. Call this when a request starts to wait, and
+ * call the returned function when the wait is over.
  */
 export function watchForSelfDeadlock(name: string, slots: number): () => void {
   const holders = [...obtainedLocks].filter((lock) => lock.name === name);
