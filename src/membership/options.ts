@@ -29,7 +29,10 @@ export interface UpperLayer {
   expectsPeers(): boolean;
   /** Whether we reach a majority of the voters, judging by our lease or by their gossip. */
   reachesVoters(): boolean;
-  /** The round-trip time to the voters, the busiest hosts. Random gossip seldom measures it. */
+  /**
+   * Our round-trip time to the voters. They are the busiest hosts, so they show overload, but
+   * gossip with random peers seldom reaches them.
+   */
   busiestRoundTripMs(): number;
   /** Whether to keep a member listed although it is no longer live. */
   isPinned(member: Member, now: MonotonicMs): boolean;

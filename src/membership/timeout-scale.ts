@@ -1,8 +1,8 @@
 // Scales the failure detector's timeouts to the timing profile.
 //
-// The timeouts are written for `lan`, and a slower profile stretches them all alike. Suppose a
-// backup pauses host A for two seconds every night, so its operator chooses `wan`. If only the
-// lease grew, A would still become suspect, and load balancers would drop it.
+// The timeouts are written for the `lan` profile, and a slower profile stretches them all alike.
+// Suppose a backup pauses host A for two seconds every night, so its operator chooses `wan`. If
+// only the lease grew, A would still become suspect, and load balancers would drop it.
 //
 // A faster profile doesn't shorten the timeouts, or a busy host's ordinary stalls would make it
 // suspect.

@@ -3,8 +3,8 @@
 // When a tick (a scheduled time) is missed, there may be no program running to notice. So we report
 // problems after the fact:
 //
-// - Missed ticks are reported by the program that runs the job next. With `catchUpMs`, any program
-//   may report them as soon as it is too late to start them.
+// - Missed ticks are reported by the program that runs the job next. If the job sets `catchUpMs`
+//   (how late a run may still start), any program may report a tick once that time has passed.
 // - A run that dies with its program or host is reported by another program with this schedule.
 //
 // If several programs may notice a problem, each claims the report first
@@ -46,8 +46,8 @@ export class JobReporter {
   }
 
   /**
-   * Reports that the agent is unavailable. Pass this same function with every request: the lock
-   * source remembers per function whether it has already reported an outage.
+   * Reports that the agent is unavailable. Pass this same function with every lock request. To
+   * report each outage only once, the lock source remembers which functions it has called.
    */
   readonly onTrouble: ObtainOptions['onTrouble'] = (error) => {
     if (this.#deps.onError === undefined) warnOfWait(this.#deps.name, error);
@@ -64,8 +64,9 @@ export class JobReporter {
     const { name, source, stop } = this.#deps;
     this.#runInBackground(due, async () => {
       if (!(await source.wasInterrupted(name, stop))) return;
-      // After an edit of the schedule, the job may have run at an earlier tick than `due`. We claim
-      // the report under that real tick, or the same run could be reported twice.
+      // `due` is the tick that we expected. If the schedule was edited, the run may belong to an
+      // earlier tick. Claims are per tick, so all programs must use the run's own tick, or the run
+      // could be reported twice.
       const last = await source.lastRun(name, stop, this.onTrouble);
       const tick = new Date(Math.min(due.getTime(), last?.atMs ?? due.getTime()));
       const lastReportedMs = await source.claimReport(name, 'failed', tick, stop);
@@ -75,7 +76,7 @@ export class JobReporter {
     });
   }
 
-  /** Reports any ticks that were skipped between `lastRun` and `tick`, whose run starts here. */
+  /** Reports any ticks skipped since `lastRun`. Call this as we start the run for `tick`. */
   checkForGap(lastRun: LastScheduledRun, tick: Date): void {
     const previousMs = this.#deps.timetable.previous(tick.getTime());
     this.#runInBackground(tick, () => this.#reportMissed(lastRun, previousMs));
@@ -154,7 +155,7 @@ function missedError(name: string, firstMs: number, lastMs: number): LockError {
   return new LockError('missed', `the job ${name} did not run ${when}`, hint);
 }
 
-/** Returns the error for an interrupted run. */
+/** `explanation` continues the sentence "The job … was interrupted, …". */
 export function interruptedError(name: string, tick: Date, explanation: string): LockError {
   const message = `the job ${name} of ${tick.toISOString()} was interrupted, ${explanation}`;
   return new LockError(

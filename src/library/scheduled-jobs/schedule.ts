@@ -34,7 +34,8 @@ import { type DueRun, sleepUntil, Timetable } from './timetable.ts';
 
 /**
  * How often we call `#postponeDeadline`. A job's *deadline* is the time by which its next run
- * should start. The agents call the job overdue five minutes later, so we check twice in that time.
+ * should start. The agents report the job as overdue five minutes after the deadline, and this
+ * interval gives us two checks in those five minutes.
  */
 const DEADLINE_POLL_MS = 120_000;
 
@@ -73,8 +74,9 @@ export class Scheduler {
     const stop = anySignal(this.#deps.closing.stopJobs, stopping.signal).signal;
     setMaxListeners(0, stop);
     const job = new Job({ name, timetable, terms, callback, onError, stop }, this.#deps);
-    // Make `close` wait for the schedule to end. We pass no `graceMs`, because it would extend the
-    // timeout of `close` even while the job is idle. Each run passes `graceMs` when it starts.
+    // Make `close` wait for the schedule to end. The timeout of `close` grows with the longest
+    // `graceMs` that is tracked. An idle job needs no such time, so we pass `graceMs` only for
+    // runs.
     const untrack = this.#deps.closing.track({ name });
     void job.runWhenDue().finally(untrack);
 
@@ -139,7 +141,7 @@ class Job {
   readonly #definition: JobDefinition;
   readonly #deps: SchedulerDependencies;
   readonly #reporter: JobReporter;
-  /** How long a run may continue in a planned stop before its signal aborts. */
+  /** How long a run may continue before its signal aborts, if the job is stopped on purpose. */
   readonly #finishMs: number;
 
   constructor(job: JobDefinition, deps: SchedulerDependencies) {
@@ -185,7 +187,7 @@ class Job {
   async #runTicksAfter(last: LastScheduledRun | null): Promise<void> {
     const { timetable, stop } = this.#definition;
     const reporter = this.#reporter;
-    // A job that has never run has missed nothing.
+    // A job that has never run has no ticks to catch up on.
     const firstDueMs = last === null ? Number.POSITIVE_INFINITY : timetable.firstDueAfter(last);
     let lastKnownRunMs = last?.atMs ?? Date.now();
     reporter.checkForExpired(lastKnownRunMs, new Date());
@@ -262,9 +264,9 @@ class Job {
   }
 
   /**
-   * Returns the error to report for a run that started and then failed. A run that was merely
-   * stopped, or lost its lock, gets a `missed` error. We report even that, because nobody will
-   * repeat the run.
+   * Returns the error to report for a run that started and then failed. If the run was merely
+   * stopped, or lost its lock, this is a `missed` error. Even a deliberate stop is worth reporting,
+   * because no host will repeat the run.
    */
   #explainFailure(error: unknown, tick: Date): unknown {
     const { name, stop } = this.#definition;
@@ -277,10 +279,10 @@ class Job {
 
   /**
    * Postpones the job's deadline if an edit of the schedule has moved the next run to a later time.
-   * Otherwise the agents would call the job overdue at the old time.
+   * Otherwise the agents would report the job as overdue by the old schedule.
    *
-   * We call this periodically. During a rolling deploy, a program with the old schedule may still
-   * run the job, which sets an early deadline again.
+   * One call at startup isn't enough. During a rolling deploy, a program with the old schedule may
+   * still run the job, which sets an early deadline again.
    */
   #postponeDeadline(): void {
     const { name, timetable } = this.#definition;

@@ -88,10 +88,10 @@ export class Timetable {
 
   /**
    * Returns the deadline for the run after `atMs`, or 0 if there is no such run. If that run hasn't
-   * started five minutes after its deadline, the agents call the job overdue.
+   * started five minutes after its deadline, the agents report the job as overdue.
    *
-   * Without `catchUpMs`, the deadline is the run's own tick, although the run may still start
-   * later. Nobody wants to hear of a missed monthly job a month late.
+   * Without `catchUpMs`, a run may start until the next one is due. We still use the run's own tick
+   * as its deadline, or a missed monthly job would be reported a month late.
    */
   nextDeadlineMs(atMs: number): number {
     const nextMs = this.next(atMs);
@@ -167,8 +167,8 @@ export function sleepUntil(
       stop.removeEventListener('abort', check);
       settle();
     };
-    // This poll notices when the wall clock jumps. It uses a real timer: with a fake one, a test
-    // that skips ahead would run thousands of polls.
+    // The timer above doesn't notice when the wall clock jumps, so we also poll. The poll ignores a
+    // test's fake timers, or a test that skips ahead would run thousands of polls.
     const clockPoll = setInterval(check, CLOCK_POLL_MS).unref();
     stop.addEventListener('abort', check);
     check();

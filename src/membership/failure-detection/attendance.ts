@@ -1,10 +1,11 @@
-// Tracks who is still absent from one roll call, and picks the members to call in each *turn* (one
-// probe timeout). Read roll-call.ts first, which sends the calls.
+// Tracks who is still absent from one *roll call*, in which the agents jointly find out who is
+// alive. This file picks the members to call in each *turn* (one probe timeout), and roll-call.ts
+// sends the calls. Read that file first.
 //
 // A member is *absent* until we learn that it has answered us or another agent, and *present* from
 // then on. In each turn we call a few absent members to see whether they answer. We also ask a few
-// present ones for their *roll*, the members that they have found. A turn is *quiet* if no absent
-// member turns up in it.
+// present members for their *roll*, the list of those that they know to be present. A turn is
+// *quiet* if no absent member turns up in it.
 
 import type { Incarnation } from '../../base/pure/hash.ts';
 import { IndexRotation } from '../../base/pure/index-rotation.ts';
@@ -29,8 +30,9 @@ const TURNS_PER_SWEEP = 2;
 /**
  * How many quiet turns in a row end the roll call:
  * - `withRoll` counts only the turns in which a peer sent us its roll.
- * - `total` counts every turn. It's higher, since missing rolls may just mean a lossy network.
- * - `allPresent` applies if nobody is absent. It lets slow hosts catch up before probes resume.
+ * - `total` counts every turn. It's higher, since turns without a roll may just mean packet loss.
+ * - `allPresent` applies if nobody is absent. It gives slower hosts time to finish the roll call
+ *   before we resume ordinary probes.
  */
 const QUIET_TURNS = { withRoll: 6, total: 17, allPresent: 3 };
 
@@ -43,8 +45,9 @@ export interface PlannedCall {
 export class Attendance {
   readonly #random: Random;
   /**
-   * The members at the start of the roll call, except departed ones. Ordinary probes cover any that
-   * join later. The fields below refer to a member by its index in this table.
+   * The members at the start of the roll call, except those that had stopped or left. Ordinary
+   * probes cover any that join later. The fields below refer to a member by its index in this
+   * table.
    */
   readonly #members: IdTable;
   readonly #incarnations: { readonly hi: Uint32Array; readonly lo: Uint32Array };
@@ -91,7 +94,7 @@ export class Attendance {
     return { hi: this.#incarnations.hi[index]!, lo: this.#incarnations.lo[index]! };
   }
 
-  /** Whether every member is present, and slow hosts have had time to catch up. */
+  /** Whether every member is present, and slower hosts have had time to finish too. */
   get isComplete(): boolean {
     return this.#absent.size === 0 && this.#quietTurns.total >= QUIET_TURNS.allPresent;
   }
@@ -102,9 +105,10 @@ export class Attendance {
   }
 
   /**
-   * Whether to give up on the absent members. We do after enough quiet turns. We also do after a
-   * long search, if the present members are too few to call all the absent ones. Otherwise a tiny
-   * minority would keep finding one more of its hosts, and be slow to learn that it is cut off.
+   * Whether to give up on the absent members. We give up after enough quiet turns, or after a long
+   * search if the present members are too few to call all the absent ones. In a tiny minority,
+   * random calls keep turning up one more of its hosts, and each find resets the quiet turns.
+   * Without the second rule, that minority would be slow to learn that it is cut off.
    */
   get isExhausted(): boolean {
     const possibleCalls = (1 + this.#presentCount) * CALLS_MAX * QUIET_TURNS.withRoll;
@@ -134,8 +138,8 @@ export class Attendance {
   }
 
   /**
-   * Notes that a peer has sent us its roll in this turn. Call this before `markPresent`, or a turn
-   * that found somebody would count as quiet.
+   * Notes that a peer has sent us its roll, and counts this turn as quiet for now. Call this before
+   * `markPresent`, which resets the count if the roll has somebody new.
    */
   observeRoll(): void {
     if (this.#lastTurnWithRoll < this.#turnCount) this.#quietTurns.withRoll += 1;
@@ -196,7 +200,7 @@ export class Attendance {
     const indexes = new Set(this.#absentHeardFrom.next(limit / 2));
     for (const index of indexes) this.#absentHeardFrom.delete(index);
     // After enough quiet turns, we are only waiting for late answers from distant hosts. So we call
-    // only those that we have heard from.
+    // only the absent members that have sent us a packet.
     if (this.#hasEnoughQuietTurns) return [...indexes];
     for (const candidates of [this.#absentLive, this.#absentSuspects]) {
       // We and the present members each make an equal share of the calls, rounded at random.

@@ -9,8 +9,8 @@ import { roundMs } from '../../base/pure/timings.ts';
 import type { MemberList } from '../list/member-list.ts';
 
 /**
- * Our list is complete once no peer has known more members for this many gossip rounds. One answer
- * isn't enough, because that peer may have just started too.
+ * Our list is complete once this many gossip rounds have passed in which no peer knew more members
+ * than we do. One answer isn't enough, because that peer may have just started too.
  */
 const AGREEMENT_ROUNDS = 1.5;
 /**
@@ -46,9 +46,9 @@ export class CatchUp {
   /**
    * Compares our list with that of a peer that knows `liveCount` live members.
    *
-   * We normally expect `liveCount` members, since an earlier, higher count may include some that
-   * have died. But a peer that knows fewer than we do may still be catching up itself. Then we
-   * expect the highest count that any peer has reported.
+   * Normally our list only has to reach `liveCount`, since an earlier, higher count may include
+   * members that have since died. But a peer that knows fewer live members than we do may still be
+   * catching up itself. Then our list has to reach the highest count that any peer has reported.
    */
   observeAnswer(liveCount: number, now: MonotonicMs): void {
     const list = this.#list;
