@@ -1,9 +1,9 @@
-// Decides which members are suspect. list/member.ts defines the terms *live*, *doubt* and
-// *departed*, and membership.ts explains gossip rounds, pushes and digests.
+// Decides which members are suspect. A member is *live* unless it is suspect or has *departed*
+// (said goodbye). A *doubt* is a flag in our gossip that asks peers to probe a member.
 //
 // Suppose only the link between hosts A and B is broken. If A trusted its own timeouts, it would
-// suspect a healthy host. If it could also accuse B, as in SWIM, the whole cluster would flap until
-// B refuted the rumor. So agents share doubts, but not verdicts:
+// suspect a healthy host. If A could also accuse B, as in the SWIM protocol, the whole cluster
+// would flap until B refuted the rumor. So agents share doubts, but not verdicts:
 //
 // 1. A probes B when a gossip push goes unanswered, or when B's heartbeat counter is unusually old.
 //    A *probe* is one packet. If it times out, that is a *miss*, and A sends the next.
@@ -13,8 +13,9 @@
 // 3. Each agent suspects B once its own measure of B's silence, phi (phi.ts), has reached 8. That
 //    takes at least five misses, usually six, and more on a lossy network.
 // 4. Hosts rarely fail alone, so after each suspicion we send *follow-up* probes to a few other
-//    members. If those fail too, the probes multiply and back up. A roll call then replaces them
-//    (roll-call.ts). Whoever is absent from it becomes suspect, whatever its phi.
+//    members. If those fail too, the probes multiply and back up. A *roll call*, in which agents
+//    pool their lists of who has answered, then replaces the probes (roll-call.ts). Whoever is
+//    absent from it becomes suspect, whatever its phi.
 //
 // B has nothing to refute. It is live again once it answers us or turns up in a roll call. A peer's
 // vouch counts too, and so does a peer's report of a heartbeat from after our suspicion.
@@ -49,7 +50,7 @@ const USUAL_MISSES_MAX = 7;
  * of it at once, the buffer would fill up and hold back our packets to the hosts that are alive.
  */
 const CONCURRENT_PROBES_MAX = 6;
-/** With more probes than this waiting, a roll call is quicker and cheaper. */
+/** If more probes than this are queued, a roll call is quicker and cheaper. */
 const QUEUED_PROBES_MAX = 8;
 const OLD_COUNTER_PROBES_PER_ROUND = 2;
 /** How many more members we probe after one has become suspect or come back. */
@@ -107,7 +108,7 @@ export class FailureDetector {
     });
   }
 
-  /** When the next probe times out, or the roll call takes its next turn. */
+  /** When the next probe times out, or the roll call sends its next calls. */
   get nextAt(): number {
     if (this.rollCall.isRunning) return this.rollCall.nextAt;
     return Math.min(...Array.from(this.#inState('probing'), ({ probe }) => probe.timeoutAt));
@@ -156,8 +157,8 @@ export class FailureDetector {
   /** Advances the roll call, handles probe timeouts, and starts waiting probes. */
   tick(step: GossipStep): void {
     this.rollCall.tick(step);
-    // We normally check for a restart after a miss. A roll call pauses the probes, but restarts
-    // must be recognized before it ends, so we check now.
+    // We normally check for a restart after a miss. But there are no misses during a roll call, and
+    // we can't wait for its end, so we check now.
     if (this.rollCall.isRunning) {
       for (const member of this.#possiblyRestarted) this.#checkForRestart(member);
     }
@@ -178,8 +179,9 @@ export class FailureDetector {
   // From silence to suspicion.
 
   /**
-   * Probes a few of this round's `members` whose counters are old, and sometimes a member that
-   * isn't live. It also samples the counters' ages for phi.
+   * Runs once per gossip round, with the `members` whose counters we push. Probes a few of them
+   * whose counters are old, and sometimes a member that isn't live. Also samples the counters' ages
+   * for phi.
    */
   onRound(members: readonly Member[], step: GossipStep): void {
     const live = members.filter((member) => member.isLive && !isBeingProbed(member));
@@ -188,7 +190,7 @@ export class FailureDetector {
     for (const member of live) this.#phi.sampleAge(this.#silenceMs(member, step.now));
 
     // Suspects get no regular pushes, so the sides of a partition might never meet again. We
-    // therefore probe one as often as a random push would pick it.
+    // therefore probe each suspect about as often as we would push to it if it were live.
     const notLiveShare = this.#list.notLive.size / Math.max(1, this.#list.size);
     if (notLiveShare > 0 && this.#random.chance(notLiveShare)) this.#probeNotLive(1, step);
   }
@@ -218,10 +220,10 @@ export class FailureDetector {
   /**
    * Probes a new member's *namesakes*, the other processes with its name. Either the host has
    * restarted at another address, or two hosts share a name. If the older process misses one probe,
-   * we assume a restart, long before we would suspect it.
+   * we assume a restart, long before we would suspect that process.
    *
-   * We skip the new process, which is busy starting. If the whole fleet probed it at once, it might
-   * answer so late that it would be suspected.
+   * We don't probe the new process, which is busy starting. If all hosts probed it at once, it
+   * might answer so late that it would be suspected.
    */
   probeNamesakes({ info }: Member): void {
     const namesakes = this.#list.named(info.name).filter(({ isLive }) => isLive);
@@ -265,7 +267,7 @@ export class FailureDetector {
 
     if (misses >= MISSES_BEFORE_SUSPICION && this.phiOf(member, step.now) >= PHI_SUSPECT) {
       this.#beginSuspicion(member, 'missed-probes', step.now);
-      // Follow-ups that haven't missed yet serve this suspicion too, so we only top them up.
+      // Follow-ups for earlier suspicions count toward this one too, unless they have had a miss.
       this.#startFollowUps(FOLLOW_UP_PROBES - this.#followUpCountWithoutMiss);
       this.#announceOrStartRollCall(member, step.now);
     } else {
@@ -277,8 +279,9 @@ export class FailureDetector {
 
   #beginDoubt(member: Member, now: MonotonicMs): void {
     this.#updateProbe(member, { answersDirectly: false });
-    // After a failed follow-up we probe more members, but not as follow-ups. Where many links are
-    // broken, follow-ups would keep multiplying, and the head count would never settle.
+    // After a failed follow-up we probe more members, but not as follow-ups. Otherwise, with many
+    // broken links, there would always be a follow-up running. head-count.ts waits for follow-ups,
+    // so it would never report that we are in the majority.
     if (member.probe.isFollowUp) {
       for (const peer of this.#list.randomPeers(FOLLOW_UP_PROBES, this.#random)) {
         this.queueProbe(peer);
@@ -308,10 +311,13 @@ export class FailureDetector {
     if (!this.rollCall.isRunning) this.#digests.announce(member);
   }
 
-  /** Probes `count` more members. Until they finish, head-count.ts won't enter `connected`. */
+  /**
+   * Probes up to `count` random members as follow-ups. Until those finish, head-count.ts won't
+   * report that we reach most hosts.
+   */
   #startFollowUps(count: number): void {
-    // Queued and running probes become follow-ups too. In an even split, a single one may decide
-    // whether we are in the majority.
+    // Queued and running probes become follow-ups too. If a partition splits the hosts evenly, the
+    // result of a single probe may decide whether we are in the majority.
     const peers = this.#list.randomPeers(count, this.#random);
     for (const member of [...this.#inState('probing'), ...this.#inState('queued'), ...peers]) {
       if (!member.isLive) continue;
@@ -332,7 +338,7 @@ export class FailureDetector {
   observeAnswer(member: Member, askedAt: MonotonicMs, step: GossipStep): void {
     const { probe } = member;
     // We only time the first of several answers. A host that wakes from a stall answers all of our
-    // probes at once, and would fill its history with that one delay.
+    // probes at once, so that one stall would fill all of its round-trip samples.
     if (this.isWaitingFor(member) || probe.answersDirectly !== true) {
       // `askedAt` is only accurate to 10 ms, far longer than a round trip on a LAN. If this answers
       // our latest probe, we use that probe's exact time.
@@ -352,15 +358,15 @@ export class FailureDetector {
 
   /** Handles a packet from the member that isn't an answer. */
   observePacket(member: Member): void {
-    // We probe a suspect that sends us something, but don't clear it yet. It may be able to send
-    // but not receive, and would then flap or never be suspected.
+    // A suspect that sends us something may still be unable to receive. If any packet ended the
+    // suspicion, such a host would flap or never be suspected. So we probe it instead.
     if (member.suspectSince !== null || member.isReplaced) this.queueProbe(member);
   }
 
   observeReport(report: Report, step: GossipStep): void {
     const { reporter, member, entry } = report;
-    // Ignore what a member says about itself, and all reports from suspects. Otherwise the hosts of
-    // a rack that can only send would vouch for each other.
+    // Ignore what a member says about itself, and all reports from suspects. Otherwise, if hosts A
+    // and B could send to us but not receive from us, each would keep reporting the other as alive.
     if (member === reporter || reporter.suspectSince !== null) return;
     if (entry.isDoubted) this.#observePeerDoubt(report, step.now);
     else if (report.isVouch) this.#observeVouch(report, step);
@@ -368,8 +374,9 @@ export class FailureDetector {
   }
 
   /**
-   * Treats a recent vouch as a sign of life, and an old one as a mere heartbeat. The answer behind
-   * the vouch may predate our own probes, because the doubt took time to reach us.
+   * Treats a recent vouch as a sign of life, and an old one as a mere heartbeat. Unlike a
+   * heartbeat, the vouched-for answer may predate our own probes, because the doubt took time to
+   * reach us.
    */
   #observeVouch(report: Report, step: GossipStep): void {
     const { reporter, member } = report;
@@ -386,9 +393,10 @@ export class FailureDetector {
     const { doubters, sharesPeerDoubt } = member.probe;
     this.queueProbe(member);
     vouches.recordDoubt(member, [reporter.info.address], now);
-    // We adopt the doubt at once if we lack the member's values (such as tags), or have had no
-    // heartbeat from it since we started or woke up. It may have died long ago, and a new agent
-    // would list it as live if we gossiped it without a doubt.
+    // Normally we only doubt a member after two misses of our own. We adopt the doubt at once if we
+    // lack the member's values (such as tags), or have had no heartbeat from it since we started or
+    // woke up. Such a member may have died long ago. If we gossiped it without a doubt, a new agent
+    // would list it as live.
     const isUnconfirmed =
       member.sentAtByCounter < this.#listeningSince || member.values.version === 0;
     this.#updateProbe(member, {
@@ -409,7 +417,8 @@ export class FailureDetector {
       return;
     }
     // To clear a suspect, the heartbeat has to be from after the suspicion. It must also be from
-    // after our peers' roll calls have ended, since they don't doubt absent members until then.
+    // after our last roll call, which our peers may finish `skewMs` later. Until they finish, they
+    // still gossip the absent members without a doubt.
     const cutoffAt = Math.max(member.suspectSince, this.rollCall.endedAt + this.rollCall.skewMs);
     if (sentAt > cutoffAt) this.#observeSignOfLife(member, step);
     else if (isNewer) this.queueProbe(member);
@@ -446,9 +455,10 @@ export class FailureDetector {
   /**
    * Whether this is a departed member that might not find us after a restart.
    *
-   * A gossip-only agent (it never has a lease) saves no addresses, and nobody saves its address. If
-   * either of us is gossip-only and the seed hosts (`--join`) are down, only our probes can find
-   * the restarted agent. They also tell a member that an operator has removed it by mistake.
+   * A gossip-only agent (one that never has a lease) saves no addresses, and nobody saves its
+   * address. So if either of us is gossip-only and the seed hosts (`--join`) are down, only our
+   * probes can find the restarted agent. If an operator has removed a running member by mistake,
+   * these probes also let that member know.
    */
   #mayNotFindUsAfterRestart({ departed, info }: Member): boolean {
     if (info.meta.isGossipOnly) return departed !== null;
@@ -471,8 +481,8 @@ export class FailureDetector {
 
   #observeAbsentBatch(absent: readonly Member[], now: MonotonicMs): void {
     for (const member of absent) if (member.isLive) this.#beginSuspicion(member, 'roll-call', now);
-    // More suspects will follow. Follow-ups keep head-count.ts out of `connected`, so load
-    // balancers don't act on a partial result.
+    // More suspects will follow. While follow-ups are running, head-count.ts doesn't report that we
+    // reach most hosts, so load balancers don't act on a partial result.
     this.#startFollowUps(FOLLOW_UP_PROBES - this.#followUpCountWithoutMiss);
   }
 
@@ -482,13 +492,14 @@ export class FailureDetector {
       if (member.isLive) this.#beginSuspicion(member, 'roll-call', now);
       else this.#stopProbing(member);
     }
-    // Drop the queued probes of present members. Peers only doubted them because their own rolls
-    // were still incomplete.
+    // Drop the queued probes of the members that were present. Our peers only doubted those members
+    // because the roll call's results hadn't reached every peer yet.
     for (const member of this.#inState('queued')) if (member.isLive) this.#stopProbing(member);
     // Check that we still reach the others. We may have been cut off after a majority had already
     // answered.
     if (hasNewSuspects) this.#startFollowUps(FOLLOW_UP_PROBES);
-    // Each agent retries a random share of the absent, so each of those gets a few more probes.
+    // Each agent retries a random share of the absent members, so that each absent member gets
+    // about `TRIES_PER_ABSENT` more probes in total.
     const share = TRIES_PER_ABSENT / (1 + this.#list.liveCount);
     for (const member of absent) {
       if (this.#random.chance(share)) this.deferProbe(member);
@@ -533,8 +544,9 @@ export class FailureDetector {
 }
 
 /**
- * Whether to tell more peers of our doubt. Needing extra misses means a lossy network, so the first
- * three peers may not have heard us, and nobody would vouch.
+ * Whether to tell more peers of our doubt. If a member still isn't suspect after the usual number
+ * of misses, the network is lossy. The first three peers may then have missed our doubt, so nobody
+ * would vouch.
  */
 function shouldRepeatDoubt(misses: number): boolean {
   return misses > USUAL_MISSES_MAX && misses % MISSES_BEFORE_DOUBT === 0;

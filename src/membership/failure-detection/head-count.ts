@@ -3,13 +3,13 @@
 // (roll-call.ts). It counts the live members in our list. Lists differ between hosts, so locks and
 // leases must not rely on the result.
 //
-// Without it, a load balancer that is cut off from a thousand hosts would suspect them all, drop
-// healthy servers, and never conclude that the fault is its own.
+// Without a head count, a load balancer that is cut off from a thousand hosts would suspect them
+// all, drop healthy servers, and never conclude that the fault is its own.
 //
-// The *fleet* is the live hosts plus the suspects that still count. In the majority, a suspect
-// counts for a minute. In a minority, it counts until the list forgets it, an hour later. A new
-// host takes the place of a counted suspect instead of growing the fleet. Otherwise a rollout that
-// replaces hosts would look like a partition.
+// The *fleet* is the live hosts plus the *counted suspects*. While we are in the majority, we count
+// a suspect for a minute. In a minority, we count it until the list forgets it, an hour later. A
+// new host takes the place of a counted suspect instead of growing the fleet. Otherwise a rollout
+// that replaces hosts would look like a partition.
 
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { LocalMember } from '../list/local-member.ts';
@@ -57,8 +57,9 @@ export class HeadCount {
   /** The number of hosts in the fleet, including this one. */
   #fleetSize = 1;
   /**
-   * The fleet size that a peer in a minority reported. A new agent needs it, because it never
-   * learns of hosts that are already suspect.
+   * The fleet size that a peer in a minority reported. An agent that starts during a partition
+   * needs this, because peers don't tell it of hosts that are already suspect. It would otherwise
+   * take its own side for the whole fleet.
    */
   #inheritedFleet: { readonly size: number; readonly until: number } | null = null;
 
@@ -89,7 +90,7 @@ export class HeadCount {
     return !this.#catchUp.isListComplete && this.side !== 'majority';
   }
 
-  /** Recomputes the state. Call this at the end of each step. */
+  /** Recomputes the state. Call this after handling each packet or timer. */
   update(now: MonotonicMs): void {
     this.#resizeFleet();
     const state = this.#nextState(now);
@@ -121,7 +122,8 @@ export class HeadCount {
 
     if (this.#wasOutnumbered || (state === 'recovering' && !hasSettled)) return 'recovering';
     if (!this.#catchUp.isListComplete) return 'joining';
-    // While several hosts flap, roll calls never stop, so we only wait for the first.
+    // If several hosts flap, one roll call follows another. So we only wait for the first one to
+    // end after `#changedAt`.
     const awaitsRollCall = rollCall.isRunning && rollCall.endedAt < this.#changedAt;
     if (isFollowingUp || (state !== 'connected' && awaitsRollCall)) return 'checking';
     return 'connected';
@@ -129,8 +131,9 @@ export class HeadCount {
 
   /**
    * Returns the fleet size to tell our peers, or 0 if we seem to be in the majority but may have
-   * undercounted. A new agent may never have seen the whole fleet. An agent that reaches the voters
-   * stops counting suspects even on the smaller side of a partition.
+   * undercounted. That can happen in two ways. A new agent may never have seen the whole fleet. And
+   * an agent that reaches the voters considers itself in the majority, so it stops counting
+   * suspects even on the smaller side of a partition.
    */
   sizeToReport(now: MonotonicMs): number {
     if (isOutnumbered(this.#list.liveCount, this.#fleetSize)) return this.#fleetSize;
@@ -145,7 +148,8 @@ export class HeadCount {
 
     if (fleetSize === 0) return;
     if (isOutnumbered(liveCount, fleetSize)) {
-      // The peer is in a minority. If we are new, we adopt its size, since we never saw the rest.
+      // The peer is in a minority. If we are new, we never saw the hosts on the other side, so we
+      // adopt the peer's fleet size.
       if (this.#isNewAgent(now) && fleetSize > this.#fleetSize) {
         this.#inheritedFleet = { size: fleetSize, until: now + SUSPECT_COUNTED_FOR_MS };
       }
@@ -199,7 +203,7 @@ export class HeadCount {
     this.#fleetSize = Math.max(size, 1 + liveCount);
   }
 
-  /** Probes suspects that still count as part of the fleet. The others may have died long ago. */
+  /** Probes counted suspects. We skip older suspects, which may have died long ago. */
   #probeCountedSuspects(count: number): void {
     for (const member of this.#list.nextCountedSuspects(count)) this.#detector.queueProbe(member);
   }

@@ -9,7 +9,7 @@ import { mix32 } from '../../base/pure/hash.ts';
 import type { ShortId } from '../messages.ts';
 
 const EMPTY = 0;
-/** The most ids whose indexes fit in a 16-bit slot. */
+/** The maximum number of ids, since an index has to fit in a 16-bit slot. */
 const SIZE_MAX = 2 ** 16 - 1;
 /** We keep at least a third of the slots empty, so that a lookup soon reaches an empty one. */
 const SLOTS_PER_ID = 1.5;

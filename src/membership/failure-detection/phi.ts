@@ -19,7 +19,10 @@ export const PHI_PROBE = 3;
 /** At this phi, a member that keeps missing probes becomes suspect. */
 export const PHI_SUSPECT = 8;
 
-/** A floor for the deviation, so that a slight delay on a very regular network raises no alarm. */
+/**
+ * A floor for the deviation of counter ages, so that a slight delay on a very regular network
+ * raises no alarm.
+ */
 const AGE_DEVIATION_MS_MIN = 250;
 /**
  * Bounds on the estimated packet loss. Near 0, a single missed probe would be decisive. Near 1,
@@ -31,7 +34,10 @@ export class Phi {
   readonly #ageMs = new MovingAverage({ mean: 2000, deviation: 1000, gain: 1 / 64 });
   readonly #loss = new MovingAverage({ mean: LOSS_BOUNDS.min, deviation: 0, gain: 1 / 32 });
 
-  /** Returns the phi of a counter's age. Ages have an exponential tail, so phi grows linearly. */
+  /**
+   * Returns the phi of a counter's age. We assume that ages above the mean get exponentially less
+   * likely, so phi grows linearly.
+   */
   ofAge(ageMs: number): number {
     const deviationMs = Math.max(this.#ageMs.deviation, AGE_DEVIATION_MS_MIN);
     return Math.max(0, ageMs - this.#ageMs.mean) / (deviationMs * Math.LN10);

@@ -1,6 +1,6 @@
 // Decides how long a probe waits for its answer. The timeout is 1.5 times the largest of three
 // estimates: the member's round trip, the network's typical round trip, and our own CPU delay. With
-// the profile `lan`, it stays between 150 ms and a second.
+// the timing profile `lan`, the timeout stays between 150 ms and a second.
 //
 // We keep round trips per member, and use the median of several members for the network. Suppose
 // host A stalls for four seconds, and then answers all of our probes. With a single estimate, every
@@ -18,16 +18,17 @@ import type { Member, RoundTrip } from '../list/member.ts';
 import { timeoutScaleOf } from '../timeout-scale.ts';
 
 /**
- * The timeout's bounds with the profile `lan`. A late answer still counts, so a member's round trip
- * may exceed `max`.
+ * The timeout's bounds with the profile `lan`. We accept an answer even after its timeout, so a
+ * member can stay live although its round trip exceeds `max`.
  */
 const TIMEOUT_LIMITS_MS = { min: 150, max: 1000 };
 /** The timeout, as a multiple of the largest estimate. */
 const TIMEOUT_FACTOR = 1.5;
 /**
- * The round trip that we expect for each millisecond that our timers are late. A timer waits for
- * the CPU once, but a packet also waits for each packet ahead of it. We can't wait for late answers
- * to reveal a busy CPU, because by then our retries have added to the load.
+ * The round trip that we expect for each millisecond that our timers are late. Late timers reveal a
+ * busy CPU. Packets are delayed even more than timers, because each also waits for the packets
+ * ahead of it. If we waited for late answers to raise the timeout, our retries would already have
+ * added to the load.
  */
 const ROUND_TRIP_PER_LATENESS = 10;
 /**
@@ -79,7 +80,8 @@ export class ProbeTimeouts {
   }
 
   /**
-   * Learns our latest lateness as harmless, unless it was a stall. Call it after a prompt answer.
+   * Adds our latest timer's lateness to the average of harmless lateness, unless that timer was
+   * late enough to count as a stall. Call this after a prompt answer.
    */
   #learnHarmlessLateness(): void {
     const lateMs = this.#latenessMs[0]!;
@@ -108,9 +110,10 @@ export class ProbeTimeouts {
 }
 
 /**
- * Returns a member's second slowest round trip, so that one outlier doesn't count. For a doubted
- * member we take the third slowest, or two samples from an old busy spell would stretch each of its
- * timeouts. We first deduct any network-wide delay that has since ended.
+ * Returns a member's second slowest round trip, so that one outlier doesn't count. A *doubted*
+ * member (list/member.ts) may be dead, and must miss several probes before we suspect it. For such
+ * a member we take the third slowest, or two samples from an old busy spell would stretch every one
+ * of those timeouts. We first deduct any network-wide delay that has since ended.
  */
 function slowRoundTripMs(
   roundTrips: readonly RoundTrip[],

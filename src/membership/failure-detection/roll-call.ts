@@ -10,8 +10,9 @@
 // 2. In each *turn*, which lasts one probe timeout, we call a few members. Each answers with ids
 //    from its roll. We add those and the member itself to our roll, so rolls grow exponentially. A
 //    host that can't both receive and send never answers, so it gets on nobody's roll.
-// 3. Some calls go to members that are still absent. Each of them gets about three calls per turn
-//    from all agents together. If none turns up, the turn is like a missed probe for each of them.
+// 3. Some calls go to members that are *absent*, or not yet on our roll. Each of them gets about
+//    three calls per turn from all agents together. So a turn in which no absent member answers is
+//    like a missed probe for each of them.
 //
 // Nobody coordinates this. Many agents start at about the same time, and their rolls merge.
 
@@ -42,9 +43,10 @@ const SKEW_MS = 2000;
  */
 const SEARCH_MS_MIN = 3000;
 /**
- * A peer *keeps up* if its roll is at least this fraction as long as ours. Even a finished roll may
- * lack a few distant hosts. At 1, those hosts would have longer rolls than their peers, and would
- * wait in vain for the peers to catch up.
+ * A peer *keeps up* if its roll is at least this fraction as long as ours. Only such rolls are
+ * evidence that the absent members are dead. Even a finished roll may lack a few distant hosts,
+ * whose own rolls are then longer. With a fraction of 1, those hosts would wait in vain for a peer
+ * that keeps up.
  */
 const KEEPS_UP_SHARE = 0.9;
 const JOINED_ROLL_CALLS_MAX = 16;
@@ -65,15 +67,18 @@ interface RollCallListener {
 }
 
 interface RunningRollCall {
-  /** Our heartbeat counter when we began. Answers that echo a lower one are stale. */
+  /**
+   * Our heartbeat counter when we began. An answer echoes the counter of its call, so a lower echo
+   * means that the call predates this roll call.
+   */
   readonly firstCounter: number;
   readonly attendance: Attendance;
   nextTurnAt: MonotonicMs;
   /** Whether we have stopped calling, and are reporting the absent members. */
   isEnding: boolean;
   /**
-   * A newer roll call to join after ours. If we switched at once, one sick host could keep
-   * everybody starting over.
+   * A newer roll call to join after ours. If we switched at once, one faulty host that kept
+   * starting roll calls would prevent everybody from finishing.
    */
   next?: { readonly id: number; readonly since: number };
 }
@@ -148,7 +153,8 @@ export class RollCall {
 
   /**
    * Reports one batch of absent members, if there are too many to report at once. Call this only
-   * from the timer. A batch per packet could mean dozens in one pass of the event loop.
+   * from the timer. If each packet triggered a batch, dozens could run in one pass of the event
+   * loop, and stall us after all.
    */
   reportAbsentBatch(now: MonotonicMs): void {
     const running = this.#running;
@@ -169,7 +175,8 @@ export class RollCall {
     if (this.#isOutdatedBy(since)) this.#join(call.id, since, now);
     if (call.rollSize > this.#roll.size) this.#running?.attendance.observeLongerRoll(caller);
     // If our roll is still outdated, `#join` has declined: we have either joined that roll call
-    // before, or are busy with an earlier one. If we are busy, we say so.
+    // before, or are busy with an earlier one. In the second case, we tell the caller that we
+    // aren't taking part.
     if (this.#isOutdatedBy(since) && !this.#joinedRollCallIds.includes(call.id)) {
       return { kind: 'roll', isTakingPart: false, ageMs: 0, present: [], echo };
     }
@@ -219,8 +226,9 @@ export class RollCall {
 
   /** Joins a roll call with an empty roll, or queues it if ours is still running. */
   #join(id: number, since: number, now: MonotonicMs): void {
-    // We never join the same roll call twice. A call that has waited in a slow host's socket looks
-    // new, so that host and its peers would keep restarting each other.
+    // We never join the same roll call twice. A call carries the age of its roll, so one that has
+    // waited in a slow host's socket seems to belong to a newer roll call. That host would start
+    // over, and its calls would make its peers start over too.
     if (this.#joinedRollCallIds.includes(id)) return;
     if (this.#running !== null) {
       this.#running.next = { id, since };

@@ -4,12 +4,13 @@
 // answers still get through, so its peers either list it as live or see it flap. Each peer contacts
 // A too rarely to judge it. A sees all of its own losses, so A decides.
 //
-// 1. A gossip round whose push gets no answer is *missed*. That may be the fault of the peer or of
-//    the link to it, so the next round also probes two *controls*: the peers that have answered
-//    most recently. If one of those doesn't answer either, we count an *own miss*.
-// 2. Answers report how many rounds their sender has missed. If our own misses far exceed that, we
-//    gossip that we are *unstable*. If the network is equally bad for everybody, nobody is
-//    unstable.
+// 1. In each gossip *round*, we push our counters to one peer. If it doesn't answer, the round is
+//    *missed*. That may be the fault of the peer or of the link to it, so the next round also
+//    probes two *controls*: the peers that have answered most recently. If a control doesn't answer
+//    either, we count an *own miss*.
+// 2. Each peer's answer reports how many rounds that peer has missed. If our own misses far exceed
+//    those reports, we gossip that we are *unstable*. If the network is equally bad for everybody,
+//    nobody is unstable.
 //
 // Only load balancers and operators act on this. An unstable member is probed and suspected like
 // any other, and keeps its lease and its locks.
@@ -21,7 +22,7 @@ import { type Answer, type GossipStep, LIST_LIMITS } from '../messages.ts';
 import type { DigestSender } from '../spreading/push-counters.ts';
 import type { Values } from '../values/values.ts';
 
-/** The key of the value that a process sets while its own network is bad. */
+/** The key that a process sets among its gossiped values while its own network is bad. */
 export const UNSTABLE = 'unstable';
 
 /** How many rounds we remember, and how many we need before we report our misses to peers. */
@@ -29,8 +30,9 @@ const ROUNDS = { max: LIST_LIMITS.missedRoundsMax, min: 16 };
 /** We are unstable if own misses >= EXCESS_MISSES + 2 * a typical peer's missed rounds. */
 const EXCESS_MISSES = 6;
 /**
- * We are only unstable if at least this share of our missed rounds are own misses. A broken link
- * makes us probe controls so often that even slight loss would add up to `EXCESS_MISSES`.
+ * We are only unstable if at least this share of our missed rounds are own misses. If our link to
+ * one peer is broken, every push to it is missed, and we probe the controls each time. Even slight
+ * packet loss would then add up to `EXCESS_MISSES`.
  */
 const OWN_SHARE_MIN = 1 / 2;
 /**
@@ -39,8 +41,9 @@ const OWN_SHARE_MIN = 1 / 2;
  */
 const SILENT_ROUNDS_MAX = 4;
 /**
- * How many controls we probe. These probes bypass the rate limit (spreading/budget.ts, R14 in
- * quorum/RULES.md), because a lossy host has already used it up.
+ * How many controls we probe. These probes bypass our limit on outgoing traffic
+ * (spreading/budget.ts, R14 in quorum/RULES.md), because a lossy host has already reached that
+ * limit.
  */
 const CONTROL_COUNT = 2;
 /** How many peers' reports we keep, and how many of them `typicalMissedRounds` treats as new. */
@@ -73,8 +76,8 @@ export class SelfCheck {
   /** Our recent rounds, newest first. The first still awaits answers, and doesn't count yet. */
   #rounds: readonly Round[] = [];
   /**
-   * The stable peers that answered last, newest first. One is a spare, in case another misses a
-   * push.
+   * The peers that answered most recently and aren't unstable, newest first. We keep one more than
+   * we probe, because the peer that missed the push can't be its own control.
    */
   #controls: readonly Member[] = [];
   /** What our peers have said about their own rounds, newest first. */
@@ -105,7 +108,8 @@ export class SelfCheck {
   beginRound(peer: Member | undefined, step: GossipStep): void {
     if (this.isNewlyUnstable) this.#announceRoundsLeft -= 1;
     this.#silentRounds += 1;
-    // The rounds of a long outage are recorded as not missed, so that older rounds still expire.
+    // Further rounds of a long outage don't count as missed. We still record them, so that they
+    // push older rounds out of our history.
     const isCounted = this.#silentRounds <= SILENT_ROUNDS_MAX;
     const controls = isCounted ? this.#nextControls() : [];
     for (const control of controls) {
@@ -127,8 +131,8 @@ export class SelfCheck {
   }
 
   /**
-   * Drops the controls that didn't answer, since they may be dead. If nobody answered, we keep
-   * them.
+   * Drops the controls that didn't answer, since they may be dead. If nobody at all answered, the
+   * fault may be ours, so we keep them.
    */
   #dropSilentControls({ silentControls }: Round): void {
     const didAnyPeerAnswer = this.#silentRounds === 1;
@@ -203,9 +207,9 @@ export function isUnstable({ values }: { readonly values: Values }): boolean {
 }
 
 /**
- * Returns our missed rounds, scaled up to `ROUNDS.max`, or nothing if we have too few rounds.
- * Without scaling, a restarted agent would report few misses on a lossy network, and its peers
- * would conclude that they are unstable.
+ * Returns our number of missed rounds, scaled up to a full history of `ROUND_HISTORY.max` rounds.
+ * The report is empty if we have too few rounds. Without scaling, a restarted agent would report
+ * few misses on a lossy network, and its peers would conclude that they are unstable.
  */
 function reportOn(rounds: readonly Round[]): Report {
   if (rounds.length < ROUNDS.min) return {};
@@ -214,17 +218,17 @@ function reportOn(rounds: readonly Round[]): Report {
 
 /**
  * Whether the round was missed although its peer isn't unstable. Our report and our own misses must
- * both use this test. Otherwise, an unstable zone would make healthy hosts look worse than their
- * peers.
+ * both use this test. If only the reports left out pushes to unstable hosts, a healthy host would
+ * count more misses than its peers report, and look worse than them.
  */
 function isUnexplainedMiss({ isMissed, peer }: Round): boolean {
   return isMissed && !(peer !== undefined && isUnstable(peer));
 }
 
 /**
- * Counts the unexplained misses, and caps the worst peer's count at the second worst's. Otherwise
- * one sick host among three would make both of its peers report many misses, and wouldn't stand
- * out.
+ * Counts the unexplained misses, and caps the worst peer's count at the second worst's. Suppose A,
+ * B and C are the only hosts, and A loses packets. Without the cap, B and C would report all their
+ * missed pushes to A, so A would think that the network is bad for everybody.
  */
 function countMissed(rounds: readonly Round[]): number {
   const missed = rounds.filter(isUnexplainedMiss);
@@ -237,10 +241,10 @@ function countMissed(rounds: readonly Round[]): number {
 }
 
 /**
- * Returns the median of our peers' reports, or more if the newest reports are higher. When loss
- * hits everybody, most reports predate it, and the median alone would make us seem worse than our
- * peers. We cap the newest at `EXCESS_MISSES`, or the hosts behind one bad uplink would excuse each
- * other.
+ * Returns the median of our peers' reports, or more if the newest reports are higher. When packet
+ * loss suddenly hits everybody, most reports predate it, and the median alone would make us seem
+ * worse than our peers. We cap the newest reports at `EXCESS_MISSES`. Otherwise two hosts behind
+ * one bad uplink would each take the other's report as typical.
  */
 function typicalMissedRounds(newestFirst: readonly number[]): number {
   const median = newestFirst.toSorted((a, b) => a - b)[Math.floor(newestFirst.length / 2)]!;

@@ -21,7 +21,10 @@ export class Checksums {
     member.checksum = checksum;
   }
 
-  /** Returns each bucket's checksum. We add our own entry, because our peers list us too. */
+  /**
+   * Returns each bucket's checksum. Our list doesn't contain this process, but our peers' lists do,
+   * so we add it to make the checksums comparable.
+   */
   byBucket({ incarnation, values }: LocalMember): Uint32Array {
     const checksums = this.#bucketChecksums.slice();
     checksums[bucketOf(incarnation)]! ^= checksumOf(incarnation, values.version);

@@ -17,12 +17,16 @@ const ADDRESSES_MAX = 32;
 
 export class ForgottenMembers {
   /**
-   * Addresses of forgotten gossip-only members, which we keep trying. Such a member stores nothing
-   * on disk, so it only knows its seeds (`--join`). Suppose the seeds are gone, and a partition
-   * lasts until both sides have forgotten each other. Only these addresses can reunite them.
+   * Addresses of forgotten gossip-only members (which never have a lease). We keep trying these.
+   * Such a member stores nothing on disk, so it only knows its seeds (`--join`). Suppose the seeds
+   * are gone, and a partition lasts until both sides have forgotten each other. Only these
+   * addresses can reunite them.
    */
   readonly addresses = new Rotation<Address>();
-  /** For each process, the counter that it would have reached when we suspected it. */
+  /**
+   * For each process, the counter that it would have reached when we suspected it, or its last
+   * counter if it wasn't suspect.
+   */
   readonly #counters = new Map<number, number>();
 
   add({ incarnation, counter, sentAtByAge, suspectSince }: Member): void {
@@ -40,10 +44,10 @@ export class ForgottenMembers {
   }
 
   /**
-   * Whether a digest entry is too old to put its member back on our list.
+   * Whether a gossiped heartbeat is too old to put its member back on our list.
    *
    * Suppose B is paused while A restarts and we forget A's old process. B then wakes, and gossips
-   * that process to us. If we took it back, it could circulate for an hour. The reported age may
+   * that process to us. If we listed it again, it could circulate for an hour. The reported age may
    * look fresh, because B finds A's last packets in its socket when it wakes. So we check the
    * counter too.
    */

@@ -1,4 +1,5 @@
-// This process as a member: the identity, heartbeat counter and values that it gossips.
+// This process as a member: the identity, heartbeat counter and *values* (such as tags) that it
+// gossips. The values have a version, by which peers notice a change.
 
 import type { Incarnation } from '../../base/pure/hash.ts';
 import { incarnationOf, type NodeId, type RunNonce } from '../../base/pure/ids.ts';
@@ -47,7 +48,7 @@ export class LocalMember {
     return this.#values;
   }
 
-  /** The highest counter that we have sent. */
+  /** The highest counter that `counterAt` has returned. */
   get counter(): number {
     return this.#counter;
   }
@@ -79,9 +80,9 @@ export class LocalMember {
   }
 
   /**
-   * Raises the version of our values past a peer's `version`, if that is higher. The peer would
-   * otherwise ignore our changes. This happens if an operator removed us while we were running, or
-   * our machine was restored from a snapshot.
+   * Raises the version of our values past `version`, which a peer has for them, if that is higher.
+   * The peer would otherwise ignore our changes. A peer can be ahead of us if an operator removed
+   * us while we were running, or if our machine was restored from a snapshot.
    */
   overrule(version: number): void {
     if (version > this.#values.version) this.#values = this.#values.rewrittenAfter(version);

@@ -1,8 +1,9 @@
 // The table of all other members, with indexes so that lookups needn't scan it. member.ts describes
 // one entry, and merge.ts records the counters that we receive.
 //
-// A host that has restarted has several entries with one name. A member's *source* is the address
-// that its packets come from, which may differ from the address that it advertises.
+// Each entry is one process, identified by its *incarnation*, so a host that has restarted has
+// several entries with one name. A member's *source* is the address that its packets come from,
+// which may differ from the address that it advertises.
 
 import { type Incarnation, sameIncarnation, shortKeyOf } from '../../base/pure/hash.ts';
 import type { Address } from '../../base/pure/ids.ts';
@@ -15,7 +16,10 @@ import { ForgottenMembers } from './forgotten.ts';
 import type { Member } from './member.ts';
 import { type MemberTables, newMemberTables } from './member-tables.ts';
 
-/** The most members with one source. Restarts leave a few, but one host mustn't fill the list. */
+/**
+ * The limit on members with the same source. Restarts leave a few, but one host mustn't fill the
+ * list.
+ */
 const MEMBERS_PER_SOURCE_MAX = 16;
 /** How many random picks we make per wanted peer, before we settle for fewer peers. */
 const PICKS_PER_PEER = 32;
@@ -116,8 +120,9 @@ export class MemberList {
     return others.flatMap((hash) => [...this.#byCluster.get(hash)]);
   }
 
-  // The quorum layer must not depend on the failure detector, so the next two methods use the fixed
-  // timeout `failMs`. Both return false once another process has taken over the member's address.
+  // The quorum layer must not depend on the failure detector, so in the next two methods,
+  // "recently" means within the fixed timeout `failMs`. Both return false once another process has
+  // taken over the member's address.
 
   /** Whether the member has sent a heartbeat recently, however that reached us. */
   isFresh({ sentAtByCounter, isReplaced }: Member, now: MonotonicMs): boolean {
@@ -202,9 +207,9 @@ export class MemberList {
   }
 
   /**
-   * Returns whether another member fits at this source. If it is full, drops the oldest member that
-   * isn't live. Containers reuse addresses under new names, so their predecessors would otherwise
-   * lock them out.
+   * Returns whether another member fits at this source. If the source is at its limit, drops its
+   * oldest member that isn't live. Containers reuse addresses under new names, so dead containers
+   * would otherwise lock out new ones.
    */
   #makeRoomAt(source: Address): boolean {
     const atSource = this.#bySource.get(source);
@@ -215,13 +220,14 @@ export class MemberList {
   }
 
   /**
-   * Returns whether another member fits in the list. If it is full, tries to drop a member that
-   * isn't live. Those stay for an hour, so the old hosts of a replaced fleet would otherwise lock
-   * out the new ones.
+   * Returns whether another member fits in the list. If the list is full, tries to drop a member
+   * that isn't live. Such members normally stay for an hour, so the old hosts of a replaced fleet
+   * would otherwise lock out the new ones.
    */
   #makeRoom(): boolean {
     if (this.size < LIST_LIMITS.membersMax) return true;
-    // We only drop gossip-only members. The others are few, and the quorum layer may need them.
+    // We only drop gossip-only members, which never have a lease. The others are few, and the
+    // quorum layer may need them.
     for (const member of this.#notLive) {
       if (!member.info.meta.isGossipOnly) continue;
       this.remove(member);
@@ -263,9 +269,10 @@ export class MemberList {
   }
 
   /**
-   * Gives a replaced member its address back, if it has answered a packet that we sent after the
-   * replacement. The others at that address become replaced instead. This corrects a mistake: a
-   * late packet can make a dead process look like the successor of a running one.
+   * Gives a replaced member its address back, if it has answered a packet that we sent (at
+   * `askedAt`) after the replacement. The other members at that address become replaced instead.
+   * This corrects a mistake: a late packet can make a dead process look like the successor of a
+   * running one.
    */
   reclaimSource(member: Member, source: Address, askedAt: MonotonicMs): void {
     if (askedAt < member.replacedAt) return;
