@@ -12,8 +12,8 @@ import { sharePause } from './problems/pauses.ts';
 import { createProblems, droppedPackets } from './problems/problem-sources.ts';
 
 /**
- * How often we log dropped packets and check whether a clock comparison is due
- * (jobs/clock-comparison.ts). The interval doubles from `first` up to `max`.
+ * How often we log dropped packets, and check whether it's time to compare our clock with our
+ * peers' (jobs/clock-comparison.ts). The interval doubles from `first` up to `max`.
  */
 const POLL_INTERVAL_MS = { first: 2000, max: 8000 };
 
@@ -36,7 +36,8 @@ export function createMonitorLayer(
   const { problems, connections } = createProblems(startup, components, parts);
   core.pauses.subscribe(() => sharePause(core.context));
   core.recorder.subscribe((event) => {
-    // The lease may run out just after a pause. Only then do we know that the pause fenced us.
+    // We gossip a pause of this process as soon as it ends, but the lease may run out a little
+    // later. So we check again now, to report that the pause has fenced us.
     if (event.type === 'fenced') sharePause(core.context);
     problems.handleEvent(event);
     parts.hooks.handleEvent(event);

@@ -2,16 +2,18 @@
 // terms below differently. A member can be:
 //
 // - *live:* we believe that it is running. Users see `alive`.
-// - *suspect:* it has missed too many probes, or a roll call (failure-detector.ts). Unlike in SWIM,
-//   each agent decides this for itself, and there is no later state `dead`.
+// - *suspect:* it has missed too many probes, or was absent from a *roll call*, a check of all
+//   members at once (roll-call.ts). Unlike in SWIM, each agent decides this for itself, and there
+//   is no later state `dead`.
 // - *departed:* it has said goodbye, or an operator has done so for it.
 //
 // A *doubt* is a flag in our gossip that means "I can't confirm that this member is running, so
 // please probe it too". It does the job of SWIM's ping-req. The member doesn't have to refute it.
 // `isDoubted` says whom we doubt, and vouches.ts explains how a doubt ends.
 //
-// These states are only our opinions. Comments say alive or dead for a host's real state. Only the
-// quorum layer declares a host *failed*, and it uses fixed timeouts (quorum/RULES.md).
+// These states are only our opinions. When a comment means a host's real state, it says "alive" or
+// "dead". Only the quorum layer declares a host *failed*, and it uses fixed timeouts
+// (quorum/RULES.md).
 //
 // A member is identified by its *incarnation*, which stands for one run of an agent. Unlike SWIM's,
 // it's never incremented: a restarted agent is a new member with the same name.
@@ -19,9 +21,11 @@
 // We keep two estimates of when a member last sent a heartbeat:
 //
 // - `sentAtByAge` trusts the age that is reported with a heartbeat counter. It's accurate, and the
-//   failure detector uses it. But a packet that sat in a queue for a minute fools it.
-// - `sentAtByCounter` reads the counter as the member's clock, so a delayed counter looks as old as
-//   it is. We *calibrate* that clock against ours, using the fastest packet so far.
+//   failure detector uses it. But if a packet sat in a queue for a minute, the age omits that
+//   minute.
+// - `sentAtByCounter` reads the counter, which rises every 10 ms, as the member's clock. So a
+//   delayed counter looks as old as it is. We *calibrate* that clock against ours, using the
+//   fastest packet so far.
 
 import type { Incarnation } from '../../base/pure/hash.ts';
 import type { Address, NodeId } from '../../base/pure/ids.ts';
@@ -41,7 +45,7 @@ import { NOT_PROBED } from './probe-record.ts';
 export const DEPARTED = 'departed';
 /** How a process has departed: its agent has `stopped`, or its host has `left` the cluster. */
 export type Departed = 'stopped' | 'left';
-/** The value of `DEPARTED` that asks everyone to forget a suspect. This is not a goodbye. */
+/** The value of `DEPARTED` that asks everyone to forget a suspect. It doesn't count as departed. */
 export const REMOVED = 'removed';
 
 /** After this many unanswered probes in a row, we doubt a member. */
@@ -49,7 +53,10 @@ export const MISSES_BEFORE_DOUBT = 2;
 
 /** How fast two clocks can drift apart, in milliseconds per millisecond. */
 const DRIFT_RATE_MAX = 2 * CLOCK_RATE_ERROR;
-/** A late direct packet shifts `beganAt` by this share of its delay, like TCP's RTT estimate. */
+/**
+ * If a packet straight from the member looks delayed, we move `beganAt` later by this fraction of
+ * the delay. TCP smooths its RTT estimate the same way.
+ */
 const CALIBRATION_GAIN = 1 / 8;
 const NO_ROUND_TRIPS: readonly RoundTrip[] = [];
 
@@ -99,12 +106,15 @@ export class Member {
   // The failure detector owns these.
 
   probe = NOT_PROBED;
-  /** The round trips of its latest answers, newest first. */
+  /** The round trips of the member's latest answers, newest first. */
   roundTrips: readonly RoundTrip[] = NO_ROUND_TRIPS;
 
   // `MemberList` owns these, because they depend on who else uses the address.
 
-  /** The source address of its packets. Null if we only know it through others. */
+  /**
+   * The address that the member's packets come from. Null if we only know the member through
+   * others.
+   */
   source: Address | null = null;
   /** When another process began to send from the same address. NEVER if none has. */
   replacedAt: MonotonicMs = NEVER;
@@ -136,17 +146,17 @@ export class Member {
     return this.#counter;
   }
 
-  /** When it last sent a heartbeat, going by the reported age. */
+  /** When the member last sent a heartbeat, going by the reported age. */
   get sentAtByAge(): MonotonicMs {
     return this.#sentAtByAge;
   }
 
-  /** When it last sent a heartbeat, going by its counter. */
+  /** When the member last sent a heartbeat, going by its counter. */
   get sentAtByCounter(): MonotonicMs {
     return asMonotonic(this.#beganAt + COUNTER_TICK_MS * this.#counter);
   }
 
-  /** When its counter was 0, by our clock. */
+  /** When the member's counter was 0, by our clock. */
   get beganAt(): MonotonicMs {
     return this.#beganAt;
   }
@@ -161,7 +171,10 @@ export class Member {
     return this.#directAt;
   }
 
-  /** Since when direct packets have arrived without a gap of `failMs`. NEVER before the first. */
+  /**
+   * Since when direct packets have arrived without a gap of `Timings.failMs` (4.5 s by default).
+   * NEVER before the first packet.
+   */
   get directSince(): MonotonicMs {
     return this.#directSince;
   }
@@ -195,8 +208,8 @@ export class Member {
   }
 
   /**
-   * Records a heartbeat if its counter is higher than the one we have, or if we are uncalibrated.
-   * `sentNoLaterThan` calibrates `sentAtByCounter`.
+   * Records a heartbeat if its counter is higher than the one we have, or if the member's clock
+   * isn't calibrated yet. `sentNoLaterThan` is the send time to use for the calibration.
    */
   mergeCounter(counter: number, sentNoLaterThan: MonotonicMs, sentAtByAge = sentNoLaterThan): void {
     if (this.#isCalibrated && counter <= this.#counter) return;
@@ -210,8 +223,9 @@ export class Member {
   }
 
   /**
-   * Updates `beganAt`. Network delay can only make an estimate too late, so we keep the earlier of
-   * the old and the new one. We first add the possible clock drift to the old one.
+   * Updates `beganAt`. Each heartbeat gives a new estimate, which network delay can only make too
+   * late. So we keep the earlier of the old and the new estimate. The clocks may have drifted since
+   * the old estimate, so we first add the largest possible drift to it.
    */
   #calibrate(sentAt: MonotonicMs): void {
     const driftedBeganAt = this.#isCalibrated
@@ -229,8 +243,9 @@ export class Member {
     this.mergeCounter(counter, now);
     this.#directAt = now;
     if (isAfterGap) this.#directSince = now;
-    // Direct packets are rarely delayed, so if one looks late, we shift the calibration toward it.
-    // Otherwise a virtual machine whose clock was paused would seem silent for minutes afterward.
+    // If a virtual machine's clock was paused, all its later counters look delayed, and it would
+    // seem silent for minutes. Direct packets are rarely delayed, so if one looks late, we assume
+    // that our calibration is off, and partly correct it.
     if (isNewer) {
       this.#beganAt = asMonotonic(this.#beganAt + CALIBRATION_GAIN * (now - this.sentAtByCounter));
     }

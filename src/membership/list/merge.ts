@@ -20,8 +20,9 @@ export function mergeEntry(
   if (member.counter === 0) list.markChanged(member);
   const sentAt = asMonotonic(now - ageMs);
   const { sentAtByAge } = member;
-  // Only the first calibration (member.ts) uses the reported age. If all did, each agent's error
-  // would add to the next one's as the counter travels around.
+  // The reported age is the peer's own estimate. If we always calibrated the member's clock
+  // (member.ts) with it, the errors would add up from agent to agent. So we only do that for the
+  // first counter, and afterward use the time of arrival.
   member.mergeCounter(counter, member.calibratedAt === LONG_AGO ? sentAt : now, sentAt);
   list.markIfOvertaking(member, sentAtByAge);
   member.load = load;

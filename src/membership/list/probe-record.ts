@@ -1,6 +1,6 @@
 // What the failure detector's probes have found out about one member, and the probe in progress. A
-// *probe* is a packet that asks for an answer, and a *miss* is a probe that has timed out.
-// member.ts defines live, suspect and doubt.
+// *probe* is a packet that asks for an answer, and a *miss* is a probe that has timed out. We
+// *doubt* a member by asking our peers to probe it too. member.ts defines live and suspect.
 
 import { type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
 import type { MemberInfo } from '../messages.ts';
@@ -11,12 +11,12 @@ export type ProbeState =
   | 'idle'
   /** The probe is waiting its turn. */
   | 'queued'
-  /** We are waiting for an answer. A live member gets several probes, and a suspect gets one. */
+  /** We are waiting for an answer. After a miss, we retry a live member, but not a suspect. */
   | 'probing'
   /**
-   * The probe starts once the queue is empty. The member is new to us, or was absent from a roll
-   * call (roll-call.ts). A roll call may end before it has reached everybody, so we recheck some of
-   * the absent members.
+   * The probe starts once the queue is empty. The member is new to us, or was absent from a *roll
+   * call*, a check of all members at once (roll-call.ts). A roll call may end before it has reached
+   * everybody, so we recheck some of the absent members.
    */
   | 'deferred';
 
@@ -48,14 +48,14 @@ export interface ProbeRecord {
   readonly doubters: readonly MemberInfo[];
   /**
    * We have adopted a peer's doubt without waiting for misses of our own. We do that if we lack the
-   * member's values, or know of no heartbeat since our own start or last pause.
+   * member's values (such as tags), or know of no heartbeat since our own start or last pause.
    */
   readonly sharesPeerDoubt: boolean;
   /** How many probes in a row have timed out. */
   readonly misses: number;
   /**
-   * A newer process has the member's name, and the member has been silent since that one started.
-   * This is updated after each miss, and during a roll call.
+   * Another process with the member's name has started since the member's last heartbeat. This is
+   * updated after each miss, and during a roll call.
    */
   readonly seemsRestarted: boolean;
   /** When we sent the first of the current series of probes. */

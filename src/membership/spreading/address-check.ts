@@ -1,13 +1,13 @@
 // Finds out whether the others can reach us at the address that we advertise.
 //
 // Suppose host A starts before its VPN, and advertises its uplink's address. Once the VPN is up,
-// whatever B sends to that address is lost. A doesn't notice, because answers to its own packets
-// return to wherever those came from.
+// whatever B sends to that address is lost. A doesn't notice, because B answers A's own packets at
+// their source address, which works.
 //
-// So if A doesn't answer B's probes, but its packets arrive from another address, B sends a
-// *complaint* to that address with each probe. A crash or a partition would stop both. If only the
-// complaints arrive, A knows that its advertised address is wrong. It then gossips that, and looks
-// for another address.
+// So if A doesn't answer B's probes, but A's packets arrive from another address, B sends a
+// *complaint* to that source address with each probe. A crash or a partition would stop probes and
+// complaints alike. If only the complaints arrive, A knows that its advertised address is wrong. A
+// then gossips that fact, and looks for another address.
 
 import type { Address } from '../../base/pure/ids.ts';
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -24,7 +24,7 @@ export const MISADDRESSED = 'misaddressed';
  * many probes and spare their complaints.
  */
 const COMPLAINTS_MIN = 6;
-/** How long a complaint stays valid, in multiples of `Timings.failMs`. */
+/** How long a complaint stays valid, in multiples of `Timings.failMs` (4.5 s by default). */
 const COMPLAINT_TTL_FACTOR = 4;
 
 export interface WrongAddress {
@@ -46,7 +46,10 @@ interface ComplaintStreak {
 export class AddressCheck {
   readonly #self: LocalMember;
   readonly #list: MemberList;
-  /** When each member's last push or probe arrived, proving that it can reach our address. */
+  /**
+   * When each member's last *push* (regular gossip or a probe) arrived. Pushes go to our advertised
+   * address, so they prove that the sender can reach it.
+   */
   readonly #pushedAt = new WeakMap<Member, MonotonicMs>();
   /** The members that say that their own address is wrong. */
   readonly #misaddressed = new Set<Member>();
@@ -98,7 +101,10 @@ export class AddressCheck {
     this.#streak = { first, count: count + 1, lastBy: sender, lastFrom: from, lastAt: now };
   }
 
-  /** Sets or clears `MISADDRESSED`, which keeps other hosts from blaming a firewall. */
+  /**
+   * Sets or clears `MISADDRESSED`. In a connection test, a wrong address looks like a firewall, so
+   * other hosts need this value to report the right cause.
+   */
   publish(now: MonotonicMs): void {
     const source = this.wrongAddressEvidence(now) === null ? undefined : this.#streak?.first.source;
     if (source !== this.#self.values.get(MISADDRESSED)) {

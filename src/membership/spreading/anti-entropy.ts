@@ -1,12 +1,14 @@
-// Finds out what our list lacks, by comparing it with our peers' lists (Demers et al., 1987).
+// Finds out what our member list lacks, by comparing it with our peers' lists (Demers et al.,
+// 1987).
 //
-// A change that is gossiped as news (push-counters.ts) misses up to about one host in twenty. A
-// host that is new, paused or cut off misses all news. So each round's push and its answer carry a
-// checksum of the list.
+// Urgent changes are passed from peer to peer as *news* (push-counters.ts), which misses up to
+// about one host in twenty. A host that is new, paused or cut off misses all news. So the regular
+// gossip message and its answer each carry a checksum of the sender's list.
 //
-// If ours differs, we start a *comparison*. We send that peer one checksum per bucket of the list
-// (checksums.ts), and it answers with digests of the buckets that differ. If those show us
-// something new, we compare with more peers.
+// If a peer's checksum differs from ours, we start a *comparison*. We send that peer one checksum
+// per bucket of the list (checksums.ts). For the buckets that differ, it answers with *digests*,
+// which list members with their counters and versions. If the digests show us something new, we
+// compare with more peers.
 
 import type { Address } from '../../base/pure/ids.ts';
 import { type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
@@ -19,8 +21,8 @@ import { Backoff } from './backoff.ts';
 import { type DigestSender, OTHER_ENTRIES_MAX } from './push-counters.ts';
 
 /**
- * The most digests in one reply. The asker then requests deltas, which must fit in its socket
- * buffer.
+ * The maximum number of digests in one reply. The asker then requests the changes that it lacks,
+ * and those must fit in its socket buffer.
  */
 const DIGESTS_MAX = 4;
 /** How many peers we try, since a comparison may be lost, or the peer may know nothing new. */
@@ -53,13 +55,16 @@ export class AntiEntropy {
     return this.#list.checksums.byBucket(this.#self).reduce((a, b) => a ^ b) >>> 0;
   }
 
-  /** Schedules a comparison with the peer if its checksum differs, unless we are backing off. */
+  /**
+   * Schedules a comparison with a live peer whose checksum differs, unless we are backing off or
+   * our list is full.
+   */
   observeChecksum(peer: Member, checksum: number | null, now: MonotonicMs): void {
     if (checksum === null || !peer.isLive || this.#list.isFull) return;
     const ours = this.checksum;
-    // If our checksum has changed by exactly a known difference, we have resolved it, so we reset
-    // its backoff. Otherwise a flapping host, which keeps causing the same difference, would make
-    // each repair slower than the last.
+    // If our checksum has changed by exactly a known difference, we have caught up with a peer, so
+    // we reset the backoff for that difference. A flapping host causes the same difference again
+    // and again, and each repair would otherwise be slower than the last.
     this.#backoff.reset(ours ^ this.#lastChecksum);
     this.#lastChecksum = ours;
     const difference = checksum ^ ours;
@@ -82,8 +87,9 @@ export class AntiEntropy {
   }
 
   /**
-   * Answers a comparison with digests of the buckets that differ. They may not all fit, so we start
-   * at a random bucket. With a fixed start, permanent differences could crowd out the rest.
+   * Answers a comparison with digests of the buckets that differ. Those buckets may not all fit in
+   * the reply, so we start at a random one. With a fixed start, buckets that never agree could fill
+   * every reply.
    */
   answerComparison(to: Address, theirs: readonly number[], step: GossipStep): void {
     const ours = this.#list.checksums.byBucket(this.#self);

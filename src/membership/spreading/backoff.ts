@@ -4,7 +4,10 @@
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 
 const WAIT_MS = { min: 250, max: 60_000 };
-/** The wait starts doubling after this many attempts. Packet loss alone can spoil many in a row. */
+/**
+ * The wait starts doubling after this many attempts. Packet loss alone can make many attempts in a
+ * row fail.
+ */
 const QUICK_ATTEMPTS = 16;
 const KEYS_MAX = 4096;
 

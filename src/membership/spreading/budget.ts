@@ -12,8 +12,8 @@ import { asMonotonic, LONG_AGO, type MonotonicMs } from '../../base/pure/monoton
 import type { Timings } from '../../base/pure/timings.ts';
 
 /**
- * A round trip is healthy up to `baseIntervals` times the base interval, or `minMs` if that is
- * more. A slower one suggests that a host is short of CPU.
+ * A round trip is healthy up to `baseIntervals` times `Timings.baseIntervalMs` (500 ms by default),
+ * or `minMs` if that is more. A slower one suggests that a host is short of CPU.
  */
 const HEALTHY_ROUND_TRIP = { baseIntervals: 0.1, minMs: 50 };
 
@@ -26,7 +26,7 @@ export interface Allowance {
 export class Budget {
   readonly #allowance: () => Allowance;
   readonly #debtMax: number;
-  /** What was left when we last spent something, and the allowance at that time. */
+  /** The balance after we last spent something, and the allowance at that time. */
   #lastSpend = { at: LONG_AGO, balance: 0, perSecond: 1, burst: 0 };
 
   /** Any debt beyond `debtMax` is forgiven. */
@@ -76,8 +76,9 @@ export class Budget {
 }
 
 /**
- * Returns the share of its allowance that an agent may use. As in Lifeguard (Dadgar et al., 2018),
- * it sends less when answers are late. Lost packets don't count, since loss calls for more retries.
+ * Returns the fraction of its allowance that an agent may use. As in Lifeguard (Dadgar et al.,
+ * 2018), an agent sends less when answers are late. Lost packets don't lower the fraction, since
+ * loss calls for more retries.
  */
 export function healthOf(roundTripMs: number, { baseIntervalMs }: Timings): number {
   const { baseIntervals, minMs } = HEALTHY_ROUND_TRIP;

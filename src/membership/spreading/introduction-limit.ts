@@ -7,7 +7,7 @@ import { LONG_AGO } from '../../base/pure/monotonic.ts';
 import type { GossipStep } from '../messages.ts';
 
 /**
- * The size of the quota for unknown senders. The one for known senders adds a packet per member.
+ * The quota for unknown senders. The quota for known senders is larger by one packet per member.
  */
 const PACKETS_PER_INTERVAL = 64;
 /** How long we wait for an answer before we ask the same sender `who` again. */

@@ -1,8 +1,9 @@
 // Finds out who has sent us a packet, and tells others who we are.
 //
-// To keep heartbeats small, a packet names its sender only by an eight-byte incarnation. If we
-// don't know that incarnation, we ask `who`, and the sender replies with a `hello` that carries its
-// id, name and address. The incarnation is a hash of the id and a nonce, so we can check the reply.
+// To keep heartbeats small, a packet names its sender only by an *incarnation*, eight bytes that
+// identify one run of an agent. If we don't know that incarnation, we ask `who`, and the sender
+// replies with a `hello` that carries its id, name, address and a nonce. The incarnation is a hash
+// of the id and the nonce, so we can check the reply.
 
 import { type Incarnation, NO_INCARNATION, sameIncarnation } from '../../base/pure/hash.ts';
 import { type Address, incarnationOf } from '../../base/pure/ids.ts';
@@ -79,7 +80,10 @@ export class Introductions {
     return member;
   }
 
-  /** Lists the sender of a `hello`, and replies if asked to. Returns why we refuse it, or null. */
+  /**
+   * Adds the sender of a `hello` to our list, and replies if asked to and the rate limit allows.
+   * Returns why we refuse the sender, or null.
+   */
   #admit(
     from: Address,
     header: Header,
@@ -97,7 +101,10 @@ export class Introductions {
     return null;
   }
 
-  /** Replies to a `who` with a `hello`. If we don't know the asker, we request its `hello` too. */
+  /**
+   * Replies with a `hello`, unless the `who` is meant for another process or exceeds the rate
+   * limit. If we don't know the asker, we request its `hello` too.
+   */
   #answerWho(who: Who, from: Address, asker: Member | undefined, step: GossipStep): void {
     const isForAnyone = sameIncarnation(who.incarnation, NO_INCARNATION);
     if (!isForAnyone && !this.#list.isSelf(who.incarnation)) return step.drop('who-for-another');

@@ -1,9 +1,10 @@
 // Builds and sends *digests*, the messages that list members with their heartbeat counters.
 //
-// Once per gossip round, we *push* a digest to a random peer. It has to fit in one datagram, so in
-// a large cluster a member's turn may take minutes to come. Urgent changes, such as a doubt
-// (list/member.ts), go to a few random peers right away as *news*, and those pass them on. That
-// reaches about 19 in 20 members, and anti-entropy.ts covers the rest.
+// Once per gossip round (a second by default), we *push* a digest to a random peer. The digest has
+// to fit in one datagram, so in a large cluster it may take minutes until we mention a given
+// member. Some changes can't wait, such as a *doubt*, our request that peers probe a member too.
+// They go to a few random peers right away as *news*, and each peer passes them on. News reaches
+// about 19 in 20 members, and anti-entropy.ts covers the rest.
 
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -19,8 +20,9 @@ import { Vouches } from './vouches.ts';
 /** How many peers get a piece of news from each member that learns it. */
 export const FAN_OUT = 3;
 /**
- * How many recent suspects each round's push includes. The answer tells us if they said goodbye
- * while we were cut off. Checksums wouldn't, since they only cover live members.
+ * How many recent suspects each round's push includes. A suspect may have said goodbye while we
+ * were cut off, and the peer's answer then tells us so. Comparing checksums (anti-entropy.ts)
+ * wouldn't reveal that, since they only cover live members.
  */
 const SUSPECTS_PER_PUSH = 12;
 /** How many other members fit in a digest. One entry is our own. */
@@ -63,7 +65,10 @@ export class DigestSender {
     }
   }
 
-  /** Sends each peer the vouches that are queued for it (vouches.ts). */
+  /**
+   * Sends each peer its queued *vouches*, which say that a doubted member has answered
+   * (vouches.ts).
+   */
   sendVouches(step: GossipStep): void {
     for (const [peer, members] of this.vouches.takeUnsent()) {
       const entries = [...members].slice(0, LIST_LIMITS.entriesMax).map((member) => ({
@@ -96,8 +101,8 @@ export class DigestSender {
   }
 
   /**
-   * Probes a member that we list as departed. We include our entry for it, so that it can correct
-   * us if it's still running.
+   * Probes a member that we list as departed. We include our entry for the member, so that it can
+   * correct us if it's still running.
    */
   sendProbeWithEntry(to: Member, step: GossipStep): void {
     this.sendPush(to, [to], null, step);

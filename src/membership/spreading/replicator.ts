@@ -1,9 +1,9 @@
-// Copies each member's info and values to all the others, as *deltas*, the changes since some
-// version (values/values.ts).
+// Copies each member's info (such as its address) and values (such as its tags) to all the others.
+// They travel as *deltas*, the changes since some version (values/values.ts).
 //
-// Digests (push-counters.ts) carry the version of each member's values, and an agent that is behind
-// asks for the delta. That alone would be slow, so agents also forward each fresh change once,
-// unasked. New hosts get into every list the same way, as a delta since version 0.
+// Regular gossip (push-counters.ts) carries the version of each member's values, and an agent that
+// is behind asks for the delta. That alone would be slow, so agents also forward each fresh change
+// once, unasked. New hosts get into every list the same way, as a delta since version 0.
 
 import type { Address } from '../../base/pure/ids.ts';
 import { asMonotonic, LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -30,21 +30,26 @@ import { type DigestSender, digestEntryOf, FAN_OUT } from './push-counters.ts';
 /** What's left of a datagram after the header and the encryption. */
 const DATAGRAM_PAYLOAD_BYTES = LIST_LIMITS.datagramBytesMax - 120;
 /**
- * The limit for a TCP message of deltas. We send only one, and the peer requests the rest later.
+ * The size limit for a TCP message of deltas. If they need several such messages, we send only the
+ * first, and the peer requests the rest later.
  */
 const STREAM_PAYLOAD_BYTES = 256 * 1024;
 
 /**
- * How many versions `overwrite` skips: far more than the member can have used without our knowing.
+ * How many versions `overwrite` skips. The member may have made changes that we haven't seen, and
+ * our version has to be higher than all of those.
  */
 const OVERWRITE_VERSION_GAP = 2 ** 24;
 /**
- * How many peers we forward changes to. With f peers, a share of about e^-f misses a change.
+ * How many peers we forward changes to. If each agent tells f peers, about e^-f of all agents miss
+ * a change.
  *
- * - `burst`: few, because agents compare their lists after a burst anyway.
- * - `single`: more, because an agent needs a gossip round to notice that it has missed one change.
- * - `dismissal`: the most. Checksums only cover live members, so nobody would notice having missed
- *   an operator's removal of a suspect.
+ * - `burst`, for several changes at once: few, because agents compare their lists after a burst
+ *   anyway.
+ * - `single`, for one change: more, because an agent that misses it only notices in a later gossip
+ *   round.
+ * - `dismissal`, for an operator's removal of a suspect: the most. List checksums only cover live
+ *   members, so an agent that misses the removal wouldn't notice.
  */
 const FAN_OUT_FOR = { burst: FAN_OUT, single: 4, dismissal: 12 };
 
@@ -53,7 +58,7 @@ export class Replicator {
   readonly #list: MemberList;
   readonly #digests: DigestSender;
   readonly #random: Random;
-  /** Changes to pass on, each with the version that we had before. */
+  /** The members whose changes we have yet to pass on, each with the version that we had before. */
   readonly #unsent = new Map<Member, number>();
   /** Keeps us from asking again and again for a version that is on its way, or that we refuse. */
   readonly #requestBackoff = new Backoff();
@@ -72,7 +77,8 @@ export class Replicator {
   }
 
   /**
-   * Requests deltas for the entries that are newer than ours. Returns whether we sent a request.
+   * Requests deltas for the members of which the peer has newer values than we do. Returns whether
+   * we sent a request.
    */
   requestDeltas(peer: Address, offered: readonly DigestEntry[], step: GossipStep): boolean {
     const wanted = offered
@@ -115,8 +121,8 @@ export class Replicator {
   }
 
   /**
-   * Sends all of our values to a few peers before we exit. A smaller delta is useless to a peer
-   * that is behind, and we won't be there to send the rest.
+   * Sends all of our values to a few peers before we exit. A peer that has missed an earlier change
+   * couldn't apply just the latest delta, and we won't be there to send the rest.
    */
   sendAllOwnValues(step: GossipStep): void {
     // `randomPeers` would skip members that have missed a probe. We no longer read answers, so
@@ -126,7 +132,9 @@ export class Replicator {
     sendDeltas(to, [this.#deltaOf(this.#self, 0, step.now)], true, step);
   }
 
-  /** Changes another member's values and spreads them, with a version far above its own. */
+  /**
+   * Changes another member's values and spreads them, with a version far above the member's own.
+   */
   overwrite(member: Member, changes: ValueChanges, { now }: GossipStep): void {
     const { values } = member;
     member.values = values
@@ -153,8 +161,8 @@ export class Replicator {
     for (const update of members) {
       const before = this.#list.get(update.entry.incarnation)?.values ?? Values.NONE;
       const member = this.#applyDelta(update, before, step);
-      // Pass on deltas that came unasked, or straight from their member. Our peers probably have
-      // the others already.
+      // Pass on deltas that came unasked, or straight from their member. Any other delta is one
+      // that we requested to catch up, so our peers probably have it already.
       if (member === null || !(isNews || member === sender)) continue;
       if (!this.#unsent.has(member)) this.#unsent.set(member, before.version);
     }
@@ -187,8 +195,8 @@ export class Replicator {
       return null;
     }
     member.values = values;
-    // A process's cluster never changes once it is set. If its own packets have told us, ignore
-    // this report.
+    // A process's cluster never changes once it is set. So if the member's own packets have named
+    // its cluster, we ignore what the delta says.
     if (member.directAt === LONG_AGO || member.clusterHash === 0) {
       this.#list.setCluster(member, clusterHash);
     }

@@ -1,6 +1,7 @@
-// Ends a doubt (list/member.ts) once the doubted member has answered somebody. A *vouch* is the
-// message that says "this member has just answered, so stop probing it". It is like the ack that
-// SWIM forwards after a ping-req, but it follows every path that the doubt has taken.
+// Ends a *doubt*, an agent's request that its peers probe a member too, once that member has
+// answered somebody. A *vouch* is the message that says "this member has just answered, so stop
+// probing it". It is like the ack that the SWIM protocol forwards after a ping-req, but it follows
+// every path that the doubt has taken.
 //
 // Suppose host B loses 80 % of its packets. A doubts B and tells three peers. Two of them get no
 // answer from B either, and each tells three more. Without vouches, the doubt would reach the whole
@@ -19,7 +20,7 @@ import { timeoutScaleOf } from '../timeout-scale.ts';
 
 /**
  * How many peers we remember per doubt. We tell three peers when we begin to doubt a member, and
- * three more when we suspect it. About as many tell us.
+ * three more when we suspect it. About six peers tell us of their own doubt.
  */
 const PEERS_MAX = 12;
 /** How long doubts and answers stay relevant with the `lan` profile (see timeout-scale.ts). */
@@ -30,7 +31,8 @@ const AGE_MS_MAX = {
    */
   doubt: 4000,
   /**
-   * For this long after an answer, we reply to further doubts with a vouch to stop their spread.
+   * For this long after a member's answer, we reply to further doubts about it with a vouch, so
+   * that they don't spread.
    */
   offeredAnswer: 500,
   /** We accept a vouch for an answer up to this age. After that, the member may have died. */
@@ -66,7 +68,7 @@ export class Vouches {
     if (this.#peersSharingDoubt(member, now).length > 0) this.#endDoubt(member, now, member, now);
   }
 
-  /** Accepts a peer's vouch and passes it on. Returns false if it's too old to count. */
+  /** Accepts a peer's vouch and passes it on. Returns false if the member's answer is too old. */
   accept(member: Member, answeredAt: number, reporter: Member, now: MonotonicMs): boolean {
     if (!this.#isRecent('acceptedAnswer', answeredAt, now)) return false;
     this.#endDoubt(member, answeredAt, reporter, now);
@@ -75,7 +77,7 @@ export class Vouches {
 
   /**
    * Replies to a peer's doubt with a vouch if the member has only just answered, and we no longer
-   * doubt it. Returns whether we did.
+   * doubt it. Returns whether we vouched.
    */
   tryVouch(member: Member, doubter: Address, now: MonotonicMs): boolean {
     if (member.isDoubted || !this.#isRecent('offeredAnswer', this.answeredAt(member), now)) {

@@ -34,7 +34,10 @@ export interface Delta {
 /** New values by key. Null deletes a key. */
 export type ValueChanges = Readonly<Record<string, string | null>>;
 
-/** Caps `rewrittenAfter`, so that a peer can't push our versions beyond what a packet can carry. */
+/**
+ * Caps the version given to `rewrittenAfter`. That version can come from a peer, which mustn't be
+ * able to push ours beyond what a packet can carry.
+ */
 const REWRITE_VERSION_MAX = 2 ** 52;
 
 /** One member's values. They are immutable, so comparing references detects a change. */

@@ -25,9 +25,9 @@ const REPAIRED_AT_START = [DEFAULT_KEY_FILE, keyringPath(STATE_DIR)];
 type UnitProperties = Record<(typeof PROPERTIES)[number], string>;
 
 /**
- * Throws a Failure or an OperationalError about the first file that the agent can't use. The check
- * needs root, so other users just get a hint to use sudo. It is skipped if the unit or its settings
- * file is missing, or if `onlyForSettingsFile` names another file.
+ * Throws a Failure or an OperationalError if we find that the agent can't use its settings file or
+ * key file. The check needs root, so other users just get a hint to use sudo. It is skipped if the
+ * unit, its user or its settings file is missing, or if `onlyForSettingsFile` names another file.
  */
 export async function checkAgentFiles(io: Io, onlyForSettingsFile?: string): Promise<void> {
   const unit = (await propertiesOf([UNIT], PROPERTIES))?.[0];
@@ -77,8 +77,8 @@ function unitSetting({ ExecStart, Environment }: UnitProperties, name: string): 
 function keyFileOf(unit: UnitProperties, settingsFile: string): string | null {
   // An environment file could override any setting, and we don't read those files.
   if (unit.EnvironmentFiles !== '') return null;
-  // We run as root, so `readConfigFile` would reject another user's file. That can happen with a
-  // systemd credential, which may belong to the agent's user.
+  // When we run as root, `readConfigFile` rejects a file that another user owns. Such a file can be
+  // legitimate, since a systemd credential may belong to the agent's user.
   if (statSync(settingsFile).uid !== 0) return null;
   const { entries } = readConfigFile(settingsFile);
   const setting = (name: string): string | undefined =>
@@ -103,8 +103,8 @@ function requireReadable(account: Account, fileLabel: string, path: string): voi
  *
  * Root will paste the command, so it must do no harm:
  *
- * - `chown` doesn't follow links. An account that owns the directory could have replaced the file
- *   with a link to any other.
+ * - We tell `chown` not to follow links. An account that owns the directory could have replaced the
+ *   file with a link to any other file.
  * - We only open up directories named `quorate`, never one such as /root or /etc/ssl/private.
  */
 function repairHint(account: Account, path: string): string {
@@ -119,8 +119,8 @@ function repairHint(account: Account, path: string): string {
   if (foreignDirectory !== undefined) {
     return `move the file out of ${foreignDirectory}, which that user can't enter`;
   }
-  // Use the group's name. Its id differs between hosts, and the operator may run the command on all
-  // of them.
+  // Use the group's name rather than its id. The id differs between hosts, and the operator may run
+  // the command on all of them.
   const groupLine = spawnSync('getent', ['group', account.gids[0]!], { encoding: 'utf8' }).stdout;
   const group = groupLine?.split(':')[0] || account.gids[0];
   const grantCommand = (target: string, mode: string): string =>
@@ -139,7 +139,8 @@ function directoriesAbove(path: string): string[] {
 
 /**
  * Returns true if the account may not read (`-r`) or enter (`-x`) the path. To test a directory
- * regardless of its parents, pass it as `cwd` and test `.`. We enter `cwd` as root.
+ * regardless of its parents, pass it as `cwd` and test `.`. That works because we enter `cwd` as
+ * root, before we switch to the account.
  */
 function isDenied({ uid, gids }: Account, test: '-r' | '-x', path: string, cwd = '/'): boolean {
   const accountFlags = [`--reuid=${uid}`, `--regid=${gids[0]}`, `--groups=${gids.join(',')}`];
