@@ -14,7 +14,10 @@ import type { AgentClient } from '../../cli/find-agent.ts';
 import { isLinkLocalHost } from '../../settings/endpoint.ts';
 import type { Finding } from './finding.ts';
 
-/** We try these ports as well as the agent's, which a firewall may block on a public address. */
+/**
+ * We connect to these ports in addition to the agent's port, because a firewall may block the
+ * agent's port on a public address.
+ */
 const WEB_PORTS = [80, 443];
 const CONNECT_TIMEOUT_MS = 3000;
 const UNREACHABLE_HINT =
@@ -22,9 +25,9 @@ const UNREACHABLE_HINT =
   'Otherwise, check the switch and the firewalls';
 
 /**
- * Returns a finding for each address of a running service. It takes a *standby* to test one: a host
- * that could take the service over. If this host isn't a standby, the finding says where to run the
- * test.
+ * Returns a finding for each address of a running service. We only test an address if this host is
+ * a *standby* for the service: another host that could take it over. Otherwise, the finding names a
+ * standby on which to run the test.
  *
  * We skip services without a standby, and all services if this host isn't quorate.
  */
@@ -61,9 +64,9 @@ export async function checkServiceAddresses(
 }
 
 /**
- * Returns true if one of this host's interfaces is in the same subnet as `ip`. If none is, we may
- * get no answer even though clients do. For example, a standby gateway often has no address on the
- * external network.
+ * Returns true if one of this host's interfaces is in the same subnet as `ip`. From outside that
+ * subnet, we may get no answer even though clients do. For example, a standby gateway often has no
+ * address on the external network.
  */
 function isInOwnSubnet(ip: string): boolean {
   const familyOf = (host: string) => (isIP(host) === 6 ? 'ipv6' : 'ipv4');

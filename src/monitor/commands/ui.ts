@@ -1,6 +1,6 @@
-// `quorate ui`: prints the URL of the cluster's web page. If we find no fixed `--http` port, we
-// proxy the page on loopback until Ctrl-C. Any local user can connect to the proxy, so its URL
-// carries a secret, which the browser trades for a cookie.
+// `quorate ui`: prints the URL of the cluster's web page. If we find no fixed `--http` port on
+// which the agent serves it, we proxy the page on loopback until Ctrl-C. Any local user can connect
+// to the proxy, so its URL carries a secret, which the browser trades for a cookie.
 
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -112,7 +112,7 @@ function portOf(server: Server): number {
 
 /**
  * Returns the agent's `--http` setting and the path of its read-only socket. `http` is empty if
- * this user may not read the settings.
+ * this user isn't allowed to read the settings.
  */
 async function findEndpoints(
   agent: AgentClient,
@@ -121,7 +121,8 @@ async function findEndpoints(
     const { settings } = await agent.requestJson('GET', '/v1/config');
     return { http: String(settings.http?.value), socket: readOnlyPath(agent.socketPath) };
   } catch (error) {
-    // This user may not open the main socket, so `agent` is already using the read-only one.
+    // This user isn't allowed to open the main socket, so `agent` is already using the read-only
+    // one.
     if (error instanceof Failure && error.exitCode === EXIT.permission) {
       return { http: '', socket: agent.socketPath };
     }

@@ -1,11 +1,12 @@
 // Decides whether the operator needs a new message from an alert hook, and when it is due.
 //
-// Most reasons for a message have to apply for a while first. That lets the problems from one fault
-// share a message. It also lets a problem that is over wait for the *all-clear*, the message that
-// all is well.
+// Most reasons for a message have to apply for a while before we send. One fault often causes
+// several problems, and the wait lets them share a message. Likewise, the end of a problem can
+// share a message with the *all-clear*, the announcement that all is well.
 //
 // A *receipt* records what a message said (receipts.ts). An *episode* is the history of a problem,
-// or of an *incident* such as a failover. It is *untold* until a message mentions it (episodes.ts).
+// or of a brief *incident* such as a failover. An episode is *untold* until a message mentions it
+// (episodes.ts).
 
 import type { HostProblemJson } from '../../api-types.ts';
 import type { Situation } from './alert-content.ts';
@@ -14,15 +15,19 @@ import type { Exchange } from './receipts.ts';
 
 /** Until the all-clear, we remind the operator this long after the last message. */
 const REMINDER_AFTER_MS = 4 * 3_600_000;
-/** An untold episode waits this long for another message to include it. Then it causes its own. */
+/**
+ * How long an untold episode waits for some other message to mention it. After that, we send a
+ * message just for the episode.
+ */
 const UNTOLD_WAIT_MS = 90_000;
 /**
- * The time from a message that lists episodes as over until a new episode can cause another.
- * Without it, a fleet with a failover every minute would get a message for each.
+ * After a message that lists episodes as over, this much time must pass before a new episode can
+ * cause another message. Otherwise, a large cluster with a failover every minute would get a
+ * message for each failover.
  */
 const EPISODE_MESSAGE_GAP_MS = 5 * 60_000;
 
-/** The findings of one poll, together with the receipt of the last message. */
+/** What one poll (a periodic search for problems) has found, and the last message's receipt. */
 export interface Comparison extends Exchange {
   readonly situation: Situation;
   /** The problems that a message would list now, by key (alert-content.ts). */
@@ -40,8 +45,9 @@ interface Reason {
   /** How long the reason has to apply without a break before a message is due. */
   readonly waitMs: number;
   /**
-   * Whether we send even while a restart may be hiding a problem (doubts.ts). An incident can't
-   * wait, because we would forget it if this agent restarted too.
+   * Whether we send even while a host's restart may be hiding a problem (doubts.ts). An incident
+   * can't wait for the restart to end. We only keep incidents in memory, so we would forget it if
+   * this agent restarted next.
    */
   readonly isSentDespiteDoubts?: true;
 }
@@ -80,13 +86,15 @@ function hasUntoldIncident(facts: Facts): boolean {
 
 /** Returns the untold episodes, except those that have to wait for `EPISODE_MESSAGE_GAP_MS`. */
 function untoldEpisodes({ situation, episodes, last }: Facts) {
-  // We subtract `UNTOLD_WAIT_MS`, because an episode still waits that long after we return it.
+  // An episode that we return still waits for `UNTOLD_WAIT_MS` before it causes a message. So we
+  // return it that much before the gap ends.
   const hasJustReportedEpisodes =
     last !== null &&
     last.earlier.length > 0 &&
     situation.nowMs - last.sentAtMs < EPISODE_MESSAGE_GAP_MS - UNTOLD_WAIT_MS;
-  // Episodes from before the last message skip the gap. Its sender didn't know of them, so if they
-  // waited, that host's messages could postpone them forever.
+  // Episodes from before the last message don't wait for the gap. Suppose that only host B knows of
+  // an episode, and host A keeps sending messages about others. Each of A's messages would start a
+  // new gap, and B's episode would never be reported.
   return episodes.untoldBefore(hasJustReportedEpisodes ? last.sentAtMs : Number.POSITIVE_INFINITY);
 }
 
@@ -104,7 +112,8 @@ function isReminderDue({ situation, last }: Facts): boolean {
 }
 
 /**
- * Tracks which reasons apply, and when each is due. If one stops applying, its wait starts over.
+ * Tracks which reasons apply, and when each is due. If a reason stops applying, its wait starts
+ * over.
  */
 export class Reasons {
   readonly #dueAtMsByReason = new Map<Reason, number>();

@@ -1,8 +1,9 @@
 // Sends the messages of one alert hook. alerts.ts explains the design.
 //
-// At each poll, we compare the current problems with the last message's *receipt*, the record of
-// what it said (receipts.ts). If a new message is due (alert-reasons.ts), we run the hook. The
-// hosts with this hook have a fixed order, and we first give those ahead of us a chance to send.
+// At each *poll*, the agent's periodic search for problems, we compare the current problems with
+// the last message's *receipt*, the record of what it said (receipts.ts). If a new message is due
+// (alert-reasons.ts), we run the hook. The hosts with this hook have a fixed sending order, and we
+// first give the hosts ahead of us a chance to send.
 
 import type { GossipDependencies } from '../../agent/peers/gossiped-json.ts';
 import { hasCode } from '../../agent/problems/problem-codes.ts';
@@ -21,7 +22,10 @@ import { Retries } from './retries.ts';
 const ALL_CLEAR_AFTER_MS = 60_000;
 /** We wait this long for each host ahead of us, so that it has time to poll and run its command. */
 const STAGGER_MS = 15_000;
-/** After our hook recovers, other hosts get this long to retry theirs before we report them. */
+/**
+ * After our own hook stops failing, other hosts get this long to retry their hooks before our
+ * messages mention their failures.
+ */
 const PEER_RETRY_GRACE_MS = 3 * 60_000;
 
 interface SenderDependencies extends GossipDependencies {
@@ -53,8 +57,8 @@ export interface RestoredHook {
 /** What we compare between two polls, to decide whether a failed hook deserves an early retry. */
 interface Circumstances {
   /**
-   * A reload of the settings replaces this object even if the hook is unchanged. That lets us
-   * detect reloads.
+   * A reload of the settings creates a new `HookOptions` even if the hook is unchanged. That lets
+   * us detect reloads.
    */
   readonly hook: HookOptions;
   readonly last: Receipt | null;
@@ -80,7 +84,10 @@ export class AlertSender {
   #previousCircumstances: Circumstances | null = null;
   /** When we last saw a problem, a silent host or no majority, or else when we started. */
   #lastTroubleAtMs: number;
-  /** When a problem in doubt (doubts.ts) was last the only thing wrong. */
+  /**
+   * When the only thing wrong was last a problem *in doubt*: one that has vanished, but that a
+   * host's restart may just be hiding (doubts.ts).
+   */
   #lastInDoubtAtMs = Number.NEGATIVE_INFINITY;
   #lastFailingAtMs = Number.NEGATIVE_INFINITY;
   #isHookRunning = false;
@@ -125,10 +132,12 @@ export class AlertSender {
 
   #isStaleHookFailure(problem: HostProblemJson, nowMs: number): boolean {
     if (!hasCode(problem, 'hook-failed') || !problem.subject?.startsWith('alert (')) return false;
-    // Our message needn't mention our own failure: if it arrives, the hook works again.
+    // A message needn't say that the very hook that sends it is failing. If the message arrives,
+    // the hook works again.
     if (problem.subject === this.subject && problem.host === this.#deps.view().name) return true;
-    // If our hook failed recently too, the network or mail server was probably down for everybody.
-    // The other host just hasn't retried yet. We still keep a failure that the last message listed.
+    // If our hook failed recently too, the network or mail server was probably down for everybody,
+    // and the other host just hasn't retried yet. But if the last message already listed that
+    // host's failure, we keep it, or it would look resolved.
     const isAlreadyReported = this.#previousCircumstances?.last?.open.includes(keyOf(problem));
     return !isAlreadyReported && nowMs - this.#lastFailingAtMs < PEER_RETRY_GRACE_MS;
   }
@@ -154,8 +163,8 @@ export class AlertSender {
 
   /**
    * Keeps the last message's problems in `stillOpen` while a restart may be hiding them
-   * (doubts.ts). We don't gossip these additions. Every new agent doubts all problems at first, so
-   * a long rolling restart would keep them all open.
+   * (doubts.ts). A new agent does this for all of them at first. So we don't gossip these
+   * additions, or a long rolling restart would keep every problem open on all hosts.
    */
   #withDoubtedProblemsOpen(
     exchange: Exchange,
@@ -174,8 +183,8 @@ export class AlertSender {
   #updateReasons(comparison: Comparison): void {
     const doesHookWork = this.#state.kind === 'working';
     this.#reasons.update({ ...comparison, episodes: this.episodes, doesHookWork });
-    // With nothing to send, we won't retry. So we forget the failure, or we would report it
-    // forever.
+    // With nothing to send, we won't retry, so no success will clear the failure. We forget it, or
+    // we would report it forever.
     if (this.#state.kind === 'failing' && this.#reasons.isEmpty) this.#state = { kind: 'untested' };
   }
 
@@ -194,8 +203,9 @@ export class AlertSender {
   #maySend({ situation: { nowMs }, hostsAhead }: Comparison): boolean {
     if (this.#isHookRunning || this.#retries.isBackingOff(hostsAhead, nowMs)) return false;
     // While a problem in doubt is the only thing wrong, we can neither list it nor say that all is
-    // well. So only incidents get sent. The doubt ends on all hosts at about the same time, and the
-    // wait for the hosts ahead of us counts from then.
+    // well. So we only send for incidents, such as a failover. The doubt ends on all hosts at about
+    // the same time. We count the wait for the hosts ahead of us from that time, or else all hosts
+    // would send at once.
     const dueAtMs = this.#reasons.dueAtMs(this.#lastInDoubtAtMs + 1);
     return nowMs >= dueAtMs + hostsAhead * STAGGER_MS;
   }
@@ -229,8 +239,8 @@ export class AlertSender {
       open: situation.problems.map((problem) => episodes.withTimeSpan(problem, situation)),
       earlier,
       isAllClear,
-      // If no host has a receipt, all of them may have been down. "All is well" alone would hide
-      // that.
+      // If no host has a receipt of an earlier message, all hosts may have been down together. We
+      // then mention our own downtime, because "All is well" alone would hide the outage.
       downtime: last === null ? this.#downtime : null,
       remark: this.#remark(self, situation),
     };
@@ -258,8 +268,8 @@ export class AlertSender {
 
 /** Returns whether something has changed that justifies cutting the backoff short. */
 function isWorthRetrying(before: Circumstances, now: Circumstances, hostsAhead: number): boolean {
-  // The command may work again if the settings were reloaded, or if another host has sent a
-  // message.
+  // The command may work again if the settings were reloaded. It may also work if another host has
+  // just sent a message, because that host runs the same command.
   if (now.hook !== before.hook || now.last !== before.last) return true;
   // A command that fails may still deliver its message, for example by email but not by chat. So
   // the first host in the order also retries early when it has something new to say.

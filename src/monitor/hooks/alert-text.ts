@@ -8,7 +8,7 @@ import { formatNames } from '../overview/timeline.ts';
 import { kindOf } from '../problems/problem-kinds.ts';
 import type { DatedProblem, Situation, Span } from './alert-content.ts';
 
-/** The most lines that we show for the open problems, and again for the earlier ones. */
+/** The maximum number of lines for the current problems, and separately for the earlier ones. */
 const LINES_MAX = 30;
 /**
  * If one kind of problem affects more subjects (such as jobs or services) than this, they share a
@@ -67,8 +67,9 @@ function headlineText(
   { hasMajority, problems, silentHosts, services, setAside }: Situation,
   [first, ...others]: readonly { readonly message: string }[],
 ): string {
-  // A cluster that meets an older cluster gives up its leases (it *stands down*). Its voters may
-  // all still answer, so "no majority" would be misleading.
+  // A cluster that meets an older cluster gives up its leases (it *stands down*), which makes
+  // `hasMajority` false. Its voters may all still answer, so a headline of "no majority" would be
+  // misleading.
   const causes = problems.filter((problem) => kindOf(problem).explainsFence);
   const hasStoodDown =
     causes.length > 0 && causes.every((cause) => hasCode(cause, 'other-cluster'));
@@ -106,8 +107,8 @@ function linesOf(problems: readonly DatedProblem[]) {
   const problemsWithSpans = problems.map(({ problem, ...span }) => ({ ...problem, ...span }));
   return groupByCodeAndSubject(problemsWithSpans, SUBJECTS_MAX).map((group) => ({
     ...summarizeGroup(group, null),
-    // A failover's duration is only an upper bound. While a host has no lease, it can't tell
-    // whether others are running the work.
+    // A failover's duration is only an upper bound. It may include time in which this host had no
+    // lease, and so couldn't tell whether another host was already running the work.
     isUpperBound: hasCode(group[0]!, 'failover'),
     sinceMs: Math.min(...group.map(({ sinceMs }) => sinceMs)),
     untilMs: Math.max(...group.map(({ untilMs }) => untilMs)),

@@ -5,8 +5,8 @@
 // all is well.
 //
 // So a problem is *in doubt* if it vanishes within a minute of any host stopping or starting. The
-// doubt lasts until that restart is over. Any host counts, because many problems involve several
-// hosts or name none.
+// doubt lasts until that restart is over. We consider the restarts of all hosts, not just of the
+// host that had the problem, because many problems involve several hosts or name no host.
 //
 // This is unrelated to a *doubt* in gossip, which is about whether a member is alive.
 
@@ -27,14 +27,17 @@ const ANY_PROBLEM = '*';
 
 interface Doubt {
   readonly vanishedAtMs: number;
-  /** The restarting hosts that may bring the problem back. Without any, it isn't in doubt. */
+  /**
+   * The restarting hosts that may bring the problem back. If this is empty, the problem isn't in
+   * doubt.
+   */
   readonly hosts: ReadonlySet<string>;
 }
 
 export class Doubts {
   /**
-   * The problems that have vanished recently, by key (alert-content.ts). We keep each for at least
-   * `COINCIDENCE_MS`, unless it returns, because we may yet learn of a restart.
+   * The problems that have vanished recently, by key (alert-content.ts). We may only learn of a
+   * restart later, so we keep each problem for at least `COINCIDENCE_MS`, unless it returns.
    */
   readonly #byKey = new Map<string, Doubt>();
   #previousKeys: ReadonlySet<string> = new Set([ANY_PROBLEM]);
@@ -50,8 +53,9 @@ export class Doubts {
   }
 
   /**
-   * Notes which problems have vanished, and ends the doubts whose restarts are over. Call this at
-   * each poll, with the keys of the current problems that are worth an alert.
+   * Notes which problems have vanished, and ends the doubts whose restarts are over. Call this each
+   * time the agent polls for problems, with the keys of the current problems that are worth an
+   * alert.
    */
   update(keys: ReadonlySet<string>, { nowMs, restartingHosts }: Situation): void {
     for (const key of this.#previousKeys) {
