@@ -1,10 +1,10 @@
-// Remembers when each problem began and ended, so that an alert can say whether it lasted five
-// seconds or all night.
+// Remembers when each problem began and ended, so that an alert can say whether the problem lasted
+// five seconds or all night. We learn of problems from *polls*, our periodic checks of the cluster.
 //
-// An *episode* is the history of one problem or one brief incident, such as a crash
-// (problems/incidents.ts). It is *untold* until an alert message mentions it. We normally keep it
-// until a message has listed it as over, under "Earlier", so it survives a mail outage. The last
-// message's *receipt* (receipts.ts) tells us what that message listed.
+// An *episode* is the history of one problem, or of one brief *incident* such as a crash
+// (problems/incidents.ts). We normally keep an episode until an alert message has listed it as
+// over, under "Earlier". So the operator hears even of a problem that came and went during a mail
+// outage. The last message's *receipt* (receipts.ts) tells us what that message listed.
 
 import type { HostProblemJson } from '../../api-types.ts';
 import { kindOf } from '../problems/problem-kinds.ts';
@@ -14,18 +14,17 @@ import { type Exchange, KEYS_MAX, type Receipt } from './receipts.ts';
 /** Another host may have noticed and reported an incident this long before we noticed it. */
 const POLL_SKEW_MS = 10_000;
 /**
- * A problem that returns within this time counts as continuous. The agent that reports it may just
- * have restarted.
+ * A problem that goes away and returns within this time counts as continuous, because the gap may
+ * only be a restart of the agent that reports it.
  */
 const BREAK_MIN_MS = 60_000;
 /**
- * How long we keep a `listed` episode after it ends, waiting for a message to report its duration.
- * That message might never come: the host that announces the end may not know the times.
+ * How long we keep an ended episode that a message has listed as open, so that a later message can
+ * report its duration. That report may never come, because the host that announces the end may not
+ * know the duration.
  */
 const LISTED_RETENTION_MS = 5 * 60_000;
-/**
- * The most episodes that we keep. A receipt can name KEYS_MAX open ones and KEYS_MAX ended ones.
- */
+/** The maximum number of episodes. A receipt can name KEYS_MAX open and KEYS_MAX ended episodes. */
 const EPISODES_MAX = 2 * KEYS_MAX;
 
 /** What one poll has seen of a problem. */
@@ -35,7 +34,7 @@ interface Sighting extends Omit<DatedProblem, 'isRecurring'> {
   readonly hadMajority: boolean;
   /** Whether this is or began as an incident, as when a service crashes and then stays down. */
   readonly isIncident: boolean;
-  /** Whether we have since learned the cause, so this message text replaces the earlier one. */
+  /** Whether we have since learned the cause, so that this wording replaces the earlier one. */
   readonly isCorrection?: boolean;
 }
 
@@ -48,7 +47,7 @@ type Status =
 
 /** The sightings of one problem, merged into one record. */
 interface Episode extends Sighting, DatedProblem {
-  /** When it began, or last came back after a break. */
+  /** When the problem began, or last came back after a gap of more than BREAK_MIN_MS. */
   readonly unbrokenSinceMs: number;
   readonly status: Status;
 }
@@ -97,7 +96,7 @@ export class Episodes {
   ): void {
     const { nowMs } = situation;
     for (const [key, problem] of problemsByKey) {
-      // A problem counts once it has outlasted its grace period, or a message has listed it.
+      // Skip a problem that is still too new for an alert, unless a message has already listed it.
       if (!situation.lasting.has(problem) && !stillOpen.has(key)) continue;
       // If we have restarted since the problem began, other hosts may know an earlier start.
       const sinceMs = Math.min(situation.beganAtMsOf(problem), stillOpen.get(key) ?? nowMs);
@@ -112,8 +111,8 @@ export class Episodes {
   }
 
   /**
-   * Returns the untold episodes last seen before `beforeMs`, except footnotes, which cause no
-   * alert.
+   * Returns the episodes that the operator has yet to hear of, and that were last seen before
+   * `beforeMs`. Leaves out minor problems (`isFootnote`), which don't cause an alert by themselves.
    */
   untoldBefore(beforeMs: number): Episode[] {
     return [...this.#byKey.values()].filter(
@@ -166,7 +165,8 @@ function nextStatus(
   if (lastReceipt !== null && hasReportedEnd(lastReceipt, episode)) return 'forgotten';
 
   const isListed = episode.status === 'listed';
-  // Once we have lost the majority, we can't see the problem and won't learn when it ends.
+  // We saw this problem while we had a majority. Now we have none, so we can't tell when the
+  // problem ends, and would report a wrong duration.
   if (isListed && episode.hadMajority && !hasMajority) return 'forgotten';
   if (lastReceipt?.open.includes(key)) return 'listed';
   if (isListed && nowMs - episode.untilMs > LISTED_RETENTION_MS) return 'forgotten';
@@ -197,8 +197,8 @@ function withSighting(previous: Episode | undefined, sighting: Sighting): Episod
   const isAfterBreak = sighting.sinceMs - previous.untilMs > BREAK_MIN_MS;
   if (isAfterBreak) return { ...newEpisode, sinceMs, isRecurring: true };
 
-  // Keep the first text, which gives the cause. A later one may only say that the service is
-  // starting.
+  // Keep the first wording, which gives the cause. After a service has crashed, for example, a
+  // later sighting may say only that the service is starting.
   const keepsWording = previous.id === sighting.id && !sighting.isCorrection;
   return {
     ...newEpisode,

@@ -1,6 +1,7 @@
-// Keeps the result of each alert hook's last run in the state directory. A voter sends test
-// messages until a hook has worked (alerts.ts). Without this file, it would test again after every
-// restart, and a rolling restart would fill the operator's inbox.
+// Keeps the result of each alert hook's last run in the state directory. To expose a broken hook,
+// each voter sends test messages until its hook has succeeded (alerts.ts). Without this file, a
+// voter would test again after every restart, and a rolling restart would fill the operator's
+// inbox.
 //
 // We ignore read and write errors, because a lost result only costs one more test.
 
@@ -38,8 +39,8 @@ export class ResultFile {
   }
 
   /**
-   * Updates the file's modification time. After a power failure of all hosts, that is the only
-   * record of when the outage began.
+   * Updates the file's modification time. We call this regularly, so the next agent can tell from
+   * the file's age how long this host was down. If all hosts lose power, that is the only record.
    */
   touch(): void {
     this.#queueWrite((path) => utimes(path, new Date(), new Date()));

@@ -4,8 +4,9 @@
 // Retries at a fixed rate would then send thousands of emails a day. So the backoff doubles with
 // each failure, up to a limit.
 //
-// It also doubles for each host ahead of us in the sending order (receipts.ts). The hosts' retry
-// rates are then 1, 1/2, 1/4 and so on, and their sum is less than twice the first host's rate.
+// Every host with the hook retries, which would multiply those emails. So the backoff also doubles
+// for each host ahead of us in the sending order (receipts.ts). The hosts' retry rates are then 1,
+// 1/2, 1/4 and so on, and their sum is less than twice the first host's rate.
 
 const BACKOFF_MS = { first: 30_000, max: 15 * 60_000 };
 

@@ -9,12 +9,12 @@ import type { ProblemGroupJson } from '../monitor-types.ts';
 import { kindOf } from '../problems/problem-kinds.ts';
 import { formatNames } from './timeline.ts';
 
-/** If the problems with one code have more subjects than this, they all share one line. */
+/** If one code occurs with more subjects than this, all its problems share one line. */
 const SUBJECTS_MAX = 3;
 
 /**
- * Returns one line for each group of similar problems, most important first. Lines that only
- * concern this host (`ownName`) don't name it.
+ * Returns one line for each group of similar problems, most important first. A line that only
+ * concerns this host (`ownName`) leaves out the host's name.
  */
 export function groupProblems(
   problems: readonly HostProblemJson[],
@@ -46,9 +46,9 @@ export function groupByCodeAndSubject<Problem extends HostProblemJson>(
 }
 
 /**
- * Returns the line for a group, using the message and hint of its first problem. The line begins
- * with the hosts that report this message. It omits them if the problem is cluster-wide, or if the
- * group only concerns this host.
+ * Returns the line for a group, using the message and hint of the group's first problem. The line
+ * begins with the hosts that report this message, unless the problem is cluster-wide or the group
+ * only concerns this host.
  *
  * Hosts with a different message go at the end, as "similar problems on B". Writing "A and B: the
  * clock is 5 s off" would be false if B's clock were 90 s off.

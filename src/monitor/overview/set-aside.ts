@@ -1,6 +1,7 @@
-// Builds the "All is well" message. It also mentions what an operator has *set aside*: stopped
-// services and locks, and drained hosts. Once a broken service is stopped, it no longer counts as a
-// problem, so a bare "All is well" could hide an outage.
+// Builds the "All is well" message. The message also mentions what an operator has *set aside*:
+// stopped services and locks, and drained hosts (hosts that were told to give up their work). A
+// broken service no longer counts as a problem once it is stopped, so a bare "All is well" could
+// hide an outage.
 
 import type { NodeView } from '../../quorum/index.ts';
 import { formatNames } from './timeline.ts';
@@ -10,7 +11,7 @@ import { formatNames } from './timeline.ts';
  * stopped or drained.
  */
 export function setAsideText(view: Pick<NodeView, 'entries'>): string {
-  // A removed service also has a `stopped` entry, but with a value. We leave those out.
+  // A removed service also has a `stopped` entry, whose value isn't empty. We leave those out.
   const stopped = view.entries('stopped').filter(({ value }) => value === '');
   return Object.entries({ stopped, drained: view.entries('drained') })
     .filter(([, entries]) => entries.length > 0)
@@ -21,7 +22,7 @@ export function setAsideText(view: Pick<NodeView, 'entries'>): string {
     .join(', and ');
 }
 
-/** Returns the "All is well" message. `setAside` is the result of `setAsideText`. */
+/** Returns the "All is well" message. `setAsideClause` is the result of `setAsideText`. */
 export function allClearText(setAside: string): string {
   return setAside === '' ? 'All is well' : `All is well, but ${setAside}`;
 }

@@ -12,7 +12,7 @@ import { listOf } from '../../base/pure/text.ts';
 import { eventType, subjectOf } from '../../event-types.ts';
 import type { IncidentJson } from '../monitor-types.ts';
 
-/** How long after a line's first event similar events may still join it. */
+/** Similar events share a line if they occur within this time of the line's first event. */
 const GROUP_WINDOW_MS = 10_000;
 /** A line is *recent* for this long after its first event (see SUPERSEDES and OMITTED_AFTER). */
 const RECENT_WINDOW_MS = 60_000;
@@ -32,8 +32,8 @@ export function compareNames(a: string, b: string): number {
 let collator: Intl.Collator | undefined;
 
 /**
- * The type of a line. Besides the event types, `failover` is the takeover of a lost lock, and
- * `restart` is a restart of this agent.
+ * The type of a line. Most are event types. In addition, `failover` is the takeover of a lost lock,
+ * and `restart` is a restart of this agent.
  */
 type LineType = EventTypeJson | 'failover' | 'restart';
 
@@ -41,15 +41,18 @@ type LineType = EventTypeJson | 'failover' | 'restart';
 interface SupersededTypes {
   /** The types of line that are superseded only while they are recent. */
   readonly recent: readonly LineType[];
-  /** The types that are superseded at any age, so that a frequent job doesn't fill the timeline. */
+  /**
+   * The types that are superseded at any age. Otherwise, a job that runs often would fill the
+   * timeline with its old results.
+   */
   readonly anyAge?: readonly LineType[];
 }
 
 const JOB_RESULTS = ['job-done', 'job-failed'] as const;
 
 /**
- * For each type of event, the earlier lines that it supersedes. Nothing supersedes a `failover`, or
- * two failovers of a lock within a minute would look like one.
+ * For each type of event, the earlier lines that it supersedes. A `failover` line is never
+ * superseded. If it were, two failovers of a lock within a minute would look like one.
  */
 const SUPERSEDES: Readonly<Partial<Record<EventTypeJson, SupersededTypes>>> = {
   'lock-acquired': {
@@ -98,8 +101,8 @@ interface Line extends Statement {
   /** The time of the line's first event. */
   readonly atMs: number;
   /**
-   * The line's text with a placeholder for the subjects. An event can only join the line if it has
-   * the same template.
+   * The line's text with a placeholder for the subjects. An event can only be added to the line if
+   * the event's text has the same template.
    */
   readonly template: string;
   /** The hosts or locks that the line is about. If all have been removed, the line isn't shown. */
@@ -115,13 +118,13 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
   const timeline = new Timeline();
   for (const [i, event] of events.entries()) {
     const atMs = Date.parse(event.occurredAt);
-    // A crash logs no event, so we detect restarts from the event ids. Each id names the run of the
-    // agent that logged it.
+    // A crash logs no event, so we detect restarts from the event ids instead. Each id includes a
+    // run number, which changes when the agent restarts.
     const isAfterRestart = i > 0 && runOf(event.id) !== runOf(events[i - 1]!.id);
     if (isAfterRestart) timeline.add(RESTART, '', atMs);
 
     const { tone } = eventType(event.type);
-    // Event types without a tone (a color) aren't meant for the web page.
+    // The tone is the line's color. A null tone means that the web page hides this type of event.
     if (tone === null || isInternalLock(event.lock ?? '')) continue;
     const subject = subjectOf(event);
     // Look at the earlier lines before this event supersedes them.
@@ -147,7 +150,8 @@ function statementFor(
   const suffix = event.isLate ? ' while this host was away' : '';
   const text = (subjects: string, isPlural: boolean): string =>
     eventType(type).text(subjects, { ...event, isPlural }) + suffix;
-  // An unknown `previousHolder` defaults to the new holder, and so doesn't count as a takeover.
+  // A takeover is a lock moving to another host. If we don't know the previous holder, it defaults
+  // to `member` (the new holder), so the event doesn't count as a takeover.
   const isTakeover = type === 'lock-acquired' && previousHolder !== member;
   if (!isTakeover) return { type, tone, text, unheldMs: 0 };
   return {
@@ -187,8 +191,8 @@ class Timeline {
   }
 
   /**
-   * Adds the subject to a line with the same type and text from the last GROUP_WINDOW_MS, or else
-   * begins a new line.
+   * Adds the subject to a line that has the same type and text, and began within the last
+   * GROUP_WINDOW_MS. If there is no such line, begins a new one.
    */
   add(statement: Statement, subject: string, atMs: number): void {
     const template = statement.text('…', false);

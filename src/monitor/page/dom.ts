@@ -27,8 +27,8 @@ export function makeElement<Tag extends keyof HTMLElementTagNameMap>(
 }
 
 /**
- * Sets the element's text if it has changed. Screen readers would announce the text again if we set
- * it to the same value.
+ * Sets the element's text, but only if it has changed. Setting the same text again would make
+ * screen readers announce it again.
  */
 export function setText(element: Element, text: string): void {
   if (element.textContent !== text) element.textContent = text;
