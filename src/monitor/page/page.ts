@@ -36,7 +36,7 @@ const WORST_FIRST: readonly HostJson['shown'][] = [
   'stopped',
   'left',
 ];
-/** A longer table of work is collapsed (see `showWork`). */
+/** If the table of services and locks would have more rows than this, `showWork` collapses it. */
 const WORK_ROWS_MAX = 12;
 const PROBLEMS_MAX = 8;
 /** How many names a long list shows before "and N more". */
@@ -48,7 +48,10 @@ const PHI_SHOWN_MAX = 99;
  * climbs from 0 to 8 in about a second, and its gauge should show that.
  */
 const MEMBER_POLL_MS_MIN = 300;
-/** A long member list is expensive to fetch, so we pause for at least this long per host. */
+/**
+ * A long member list is expensive to fetch, so the pause between polls is at least this value times
+ * the number of hosts.
+ */
 const MEMBER_POLL_MS_PER_HOST = 3;
 
 const searchBox = byId<HTMLInputElement>('filter');
@@ -86,8 +89,8 @@ function abbreviateList(names: readonly string[]): string {
 }
 
 /**
- * Updates the headline, the tab's title and the problems. If the overview is stale, they say
- * instead that the agent isn't answering.
+ * Updates the headline, the tab's title and the problems. If the overview is stale, we report there
+ * that the agent isn't answering instead.
  */
 function showHeader(): void {
   const ageMs = performance.now() - overviewRequestedAtMs;
@@ -109,8 +112,8 @@ function showHeader(): void {
   const headline = byId('headline');
   byId('head').className = memberList.isCutOff ? 'alarm' : tone;
   document.body.classList.toggle('old', isStale);
-  // Screen readers should announce the outage only once, but the duration in the headline keeps
-  // changing. So we mute it after a second.
+  // Screen readers announce every change of the headline, and "No answer for 5 s" keeps changing.
+  // So we mute the headline a second after the overview has gone stale.
   headline.ariaLive = ageMs > STALE_MS + 1000 ? 'off' : 'polite';
   setText(select('h1', headline), title);
   setText(select('p', headline), summary);
@@ -141,7 +144,9 @@ function showProblems(problems: readonly ProblemGroupJson[]): void {
   if (textOf(items) !== textOf(list.children)) list.replaceChildren(...items);
 }
 
-/** Lists the voters in the header, and marks those that haven't acknowledged the agent lately. */
+/**
+ * Lists the voters in the header, and marks those that haven't renewed the agent's lease lately.
+ */
 function showVoters({ id: selfId, clusterState }: StatusJson): void {
   const voters = (clusterState?.voters ?? []).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const items = voters.map(({ id, name, ackAgeMs }) => {
@@ -354,7 +359,7 @@ function showHosts(overview: OverviewJson | null): void {
     shown.map((host) => updateTile(host, overview)),
   );
   // Drop the tiles that aren't shown. Otherwise they would pile up, because a gossip-only member
-  // has a new id after each restart.
+  // (one that can't vote or hold locks) has a new id after each restart.
   const ids = new Set(shown.map(({ id }) => id));
   for (const id of tiles.keys()) if (!ids.has(id)) tiles.delete(id);
   // The Tab key stops at only one tile. The arrow keys reach the others.

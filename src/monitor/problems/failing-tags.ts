@@ -1,9 +1,10 @@
-// Reports the failing tag checks of gossip-only hosts, as one problem for each tag. A tag such as
-// `web=8080` can have a health check, and a host stops *offering* the tag while that fails.
+// Reports the failing tag checks of gossip-only hosts (those that can't vote or hold locks), as one
+// problem for each tag. A tag such as `web=8080` can have a health check, and a host stops
+// *offering* the tag while the check fails.
 //
 // Gossip-only hosts don't gossip their problems, because a thousand of them would flood everyone.
-// They only mark each failing tag in their gossiped values. If we ignored those marks, a bad
-// release could break every web server without causing an alert.
+// They only gossip a mark for each failing tag. If we ignored those marks, a bad release could
+// break every web server without causing an alert.
 
 import { FAILING_TAG_PREFIX } from '../../agent/tags/host-tags.ts';
 import type { HostProblemJson } from '../../api-types.ts';
@@ -12,9 +13,9 @@ import type { Entry, Measurements, MemberRow, MonotonicMs, NodeView } from '../.
 import { formatNames } from '../overview/timeline.ts';
 
 /**
- * How long we allow an application to start. A check must fail for this long before it counts, or a
- * rolling deploy would look like one lasting problem. If most of the tag's hosts are failing, we
- * don't wait.
+ * How long we allow an application to start. A check must fail for this long before it counts.
+ * Otherwise a rolling deploy, in which some host is always starting, would look like one lasting
+ * problem. If most of the tag's hosts are failing, we don't wait.
  *
  * We also ignore a host whose agent has run for less than this, because after a boot the agent is
  * up before the application.
@@ -53,8 +54,8 @@ function tagProblem(
   const message = `the check of the tag ${tag} is failing on ${formatNames(hosts)}`;
   const hint = `to see why, run this on ${hosts[0]}: quorate tag`;
   const problem = { host: null, subject: tag, hint };
-  // Losing the last host has its own code, so that it causes a new alert even if other hosts have
-  // been failing for days.
+  // A tag that no host offers any more gets a different problem code. That causes a new alert, even
+  // if the check has been failing on other hosts for days.
   return offerCount === 0
     ? { ...problem, code: 'tag-unavailable', message: `${message}, so no host offers it` }
     : { ...problem, code: 'tag-check-failing', message };

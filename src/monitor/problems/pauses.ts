@@ -16,16 +16,17 @@ import type { ProblemGroupJson } from '../monitor-types.ts';
 import { formatNames } from '../overview/timeline.ts';
 
 /**
- * The keys under which a host gossips its longest recent pause, and the last one that fenced it.
- * Each value is the length in milliseconds and the timing profile at the time, as in `3800 lan`.
+ * The keys under which a host gossips its longest recent pause, and the last pause that fenced it.
+ * Each value, such as `3800 lan`, is the pause's length in milliseconds and the *profile* (the
+ * cluster's set of timeouts) at the time.
  */
 const PAUSE_KEYS = { longest: 'pause/longest', fence: 'pause/fence' };
 /** How long `status` keeps showing a pause. */
 const SHOW_FOR_MS = 24 * 3_600_000;
 
 /**
- * Gossips the pause that has just ended, if it is our longest in half a day or has fenced us. A
- * gossip-only agent doesn't share its pauses.
+ * Gossips the pause that has just ended, if it has fenced us or should replace the one that
+ * `status` shows. A gossip-only agent, which has no lease to lose, doesn't share its pauses.
  */
 export function sharePause(
   deps: GossipDependencies & { readonly clock: Pick<Clock, 'bootMs'> },
@@ -66,8 +67,8 @@ export function pauseNotices(view: NodeView, now: MonotonicMs): ProblemGroupJson
 }
 
 /**
- * If a pause explains why `host` lost its lease, returns the length of that pause. `atMs` is when
- * we learned of the loss.
+ * If a pause explains why `host` lost its lease, returns the length of that pause.
+ * `lossNoticedAtMs` is when we learned of the loss.
  */
 export function fencingPauseMs(
   view: NodeView,
@@ -77,15 +78,16 @@ export function fencingPauseMs(
 ): number | null {
   const pause = readPause(view, host, PAUSE_KEYS.fence, now);
   if (pause === null) return null;
-  // The lease must have been lost during the pause, or within `failMs` after it. The voters declare
-  // a host failed during a long pause. After a shorter one, the host gives up by itself.
+  // We blame the pause if we learned of the loss during it, or within `failMs` after it. `failMs`
+  // is how long the voters wait before they declare a silent host failed, which they do during a
+  // long pause. After a shorter pause, the host wakes up and fences itself.
   const sincePauseEndMs = atMs - (now - pause.ageMs);
   return sincePauseEndMs >= -pause.ms && sincePauseEndMs <= view.timings.failMs ? pause.ms : null;
 }
 
 /**
- * Adds a possible cause to the problem of an interrupted or timed-out job, if its host had a pause
- * after the run began.
+ * Adds a pause to a failed job's problem as a possible cause. This applies if the run was
+ * interrupted or timed out, and its host had a pause after the run began.
  */
 export function withPauseAsCause(
   failedJob: HostProblemJson,
@@ -115,8 +117,8 @@ export function pauseHint(ms: number, { profile }: Timings): string {
     `no profile rides out more than ${wanLimitMs / 1000} s, so look for snapshots, swapping or a ` +
     'CPU limit on that host, and drain it before a planned pause';
   if (profile === 'wan') return prevention;
-  // We mention `wan` even if this pause is too long for it, because the host may have shorter
-  // pauses too.
+  // We suggest the `wan` profile even if it wouldn't ride out this pause, because the host may have
+  // shorter pauses too.
   return ms <= wanLimitMs
     ? `to ride out pauses of up to ${wanLimitMs / 1000} s: quorate profile wan`
     : `${prevention}. For shorter pauses: quorate profile wan`;

@@ -1,4 +1,5 @@
-// Publishes this host's problems as gossiped values, and reads those of its peers.
+// Publishes this host's problems, and reads those of its peers. The problems travel as one of the
+// host's *values*, the key-value pairs that gossip spreads.
 
 import {
   type GossipDependencies,
@@ -13,7 +14,7 @@ import { kindOf } from './problem-kinds.ts';
 
 const PROBLEMS_KEY = 'problems';
 /**
- * The most bytes that problems may use. All of a host's gossiped values share one size limit
+ * The maximum size of our gossiped problems. All of a host's values share one size limit
  * (agent/peers/gossiped-json.ts).
  */
 const PROBLEMS_BYTES_MAX = 10 * 1024;
@@ -21,8 +22,8 @@ const PROBLEM_COUNT_MAX = 16;
 const SENTENCE_LENGTH_MAX = 600;
 
 /**
- * If only the wording of our problems has changed, we gossip them at most this often. Many messages
- * keep changing, such as "down for 6m".
+ * The minimum time between updates that only change the wording of our problems. Many messages keep
+ * changing, such as "down for 6m".
  */
 const REWORD_INTERVAL_MS = 55_000;
 
@@ -70,9 +71,9 @@ export class PeerReports {
 
   /** Returns the problems that other hosts have gossiped. */
   problems(): readonly (SharedProblem & { readonly host: string })[] {
-    // Some problems, such as `no-majority`, are outdated once their host has joined the cluster and
-    // has a session. We can't judge that while we are fenced, because our list of sessions may be
-    // old.
+    // Some problems, such as `no-majority`, are outdated once their host has a *session*, which
+    // means that the voters have admitted it. While we are fenced, our list of sessions may be old,
+    // so we keep those problems.
     const areSessionsCurrent = this.#deps.view().state !== 'fenced';
     return peersOf(this.#deps).flatMap(({ name, values, hasSession }) => {
       const problems = this.values.parse(values.entry(PROBLEMS_KEY), parseProblems) ?? [];

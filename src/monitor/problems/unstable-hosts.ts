@@ -1,6 +1,6 @@
 // Reports all *unstable* hosts as one problem. A host calls itself unstable when it finds that its
 // own network is bad (membership/failure-detection/self-check.ts). The hosts behind a faulty switch
-// notice one after another, and must not each cause an alert.
+// notice one after another, so separate problems would cause a series of alerts.
 
 import type { HostProblemJson } from '../../api-types.ts';
 import type { MemberRow, MonotonicMs, NodeView } from '../../quorum/index.ts';

@@ -5,9 +5,9 @@
 //
 // - In a rotation, a member generates it, and the agents *share* it with each other. The key is
 //   *offered* until the cluster chooses it.
-// - An operator copies it to each host *by hand*. The key is *pending* until the switch.
+// - An operator copies it to each host *by hand*. The key is *pending* until we switch to it.
 //
-// Either way, the previous key is then *retired*: we accept it until it expires.
+// After a switch, the previous key is *retired*: we accept it until it expires.
 //
 // The text format, used in the state directory and in key files, has one line per key:
 //
@@ -25,9 +25,9 @@ export interface KeyringEntry {
   /** When the key expires, in wall-clock time, or null if it doesn't expire. */
   readonly dropAtMs: number | null;
   /**
-   * Whether we send the key to members that lack it, as we do after a rotation. A key that was
-   * copied by hand is never sent, or an attacker with a leaked key could simply ask for its
-   * replacement.
+   * Whether we send the key to members that lack it, as we do after a rotation. We never send a key
+   * that was copied by hand. Operators use such a key to replace a leaked one, and the attacker
+   * could otherwise ask us for it.
    */
   readonly isShared: boolean;
 }
@@ -58,8 +58,9 @@ export class Keyring {
   }
 
   /**
-   * Creates the entry for a key that a member has generated for a rotation. The entry expires
-   * unless the cluster chooses the key, because an attacker with a leaked key can make offers too.
+   * Creates the entry for a key that a member has generated for a rotation. An attacker with a
+   * leaked key could offer a key too, and must not gain lasting access that way. So the entry
+   * expires unless the cluster chooses the key.
    */
   static offer(key: Key, nowMs: number): KeyringEntry {
     return { id: key.id, key, sinceMs: nowMs, dropAtMs: nowMs + OFFERED_MS, isShared: true };
@@ -119,7 +120,8 @@ export class Keyring {
   /**
    * Returns the keyring with `entry` added, or null if there is no room.
    *
-   * - If we already have the key, `entry` replaces it, unless `entry` is shared.
+   * - If we already have the key, an entry that was added by hand replaces ours. An offer changes
+   *   nothing, so it can't make our key shared or short-lived.
    * - A full keyring drops the key that expires soonest, if any expires.
    */
   add(entry: KeyringEntry): Keyring | null {
@@ -139,10 +141,11 @@ export class Keyring {
 
   /**
    * Returns a keyring that encrypts with the key `id`, and accepts the previous key for another
-   * day. Nothing changes if we don't have that key.
+   * day. Nothing changes if we don't have the key `id`.
    *
    * Operators respond to a leak by switching to a key that they copied by hand. So if the new key
-   * isn't shared, we stop sharing the previous one, and drop all others at once.
+   * isn't shared, the older keys may have leaked. We then stop sharing the previous key, and drop
+   * all others at once.
    */
   switchTo(id: number, nowMs: number): Keyring {
     const next = this.get(id);
