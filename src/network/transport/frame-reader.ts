@@ -51,7 +51,7 @@ export class FrameReader {
     return arrivedBytes === this.#claimedBytes ? 'whole' : 'partial';
   }
 
-  /** Grows the buffer to hold at least `bytes`, but never beyond the frame's claimed length. */
+  /** Grows the buffer to at least `neededBytes`, but never beyond the frame's claimed length. */
   #reserve(bytes: number): void {
     if (bytes <= this.#buffer.length) return;
     const buffer = new Uint8Array(

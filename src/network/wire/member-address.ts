@@ -1,10 +1,15 @@
 // Validates member addresses in packets. We only accept canonical IP addresses with a port, so that
 // equal addresses are equal strings.
 //
-// We reject multicast addresses and 255.255.255.255, or a malicious member could make us flood a
-// network. We can't recognize a subnet's broadcast address, but transport/udp.ts can't send to one.
+// We reject multicast addresses and 255.255.255.255. Otherwise a malicious member could advertise
+// such an address, and our packets to that member would flood the network. We can't recognize a
+// subnet's broadcast address, but it is harmless, because our UDP socket has no permission to
+// broadcast (transport/udp.ts).
 
-/** Matches multicast, broadcast, unspecified and IPv4-mapped addresses. */
+/**
+ * Matches multicast addresses, 255.255.255.255, 0.0.0.0, and IPv6 addresses that begin with `::`,
+ * except `::1`. The last group includes the unspecified and IPv4-mapped addresses.
+ */
 const UNSUITABLE =
   /^(22[4-9]\.|23\d\.|0\.0\.0\.0$|255\.255\.255\.255$|\[ff[\da-f]{2}:|\[::(?!1\]))/;
 

@@ -2,12 +2,14 @@
 // request to the protocol (quorum/input.ts).
 //
 // Suppose voter A is asked to make a change that contains the invalid name "a b". A never decodes
-// its own proposal, so it accepts the change and writes it to disk. B and C can't read the
-// proposal, and drop it. Paxos now obliges A to propose the same change again and again. Nothing
-// else is ever decided, and failover stops. One bad API request would be enough to cause this.
+// its own proposal, so it accepts the change and writes it to disk. Voters B and C can't read the
+// proposal, and drop it. Because A has accepted the change, Paxos obliges A to propose that same
+// change again and again. Nothing else is ever decided, and failover stops. One bad API request
+// would be enough to cause this.
 //
-// A second list of rules at the API would drift away from the decoder's. So we encode and decode
-// the command's data, and check that it comes back unchanged.
+// We could check such requests in the API, but a second list of rules would drift away from the
+// decoder's rules. So we encode and decode the command's data, and check that it comes back
+// unchanged.
 
 import type { Refusal } from '../../base/pure/refusal.ts';
 import {
@@ -52,8 +54,8 @@ function lockOrEntryNameOf(command: Command): string | null {
 }
 
 /**
- * Builds a test message with the command's data that could reach other hosts. The message is never
- * sent. Returns null if there is nothing to test.
+ * Builds a test message that contains whichever of the command's data could reach other hosts. The
+ * message is never sent. Returns null if there is nothing to test.
  */
 function testMessageFor(command: Command): Message | null {
   switch (command.kind) {
