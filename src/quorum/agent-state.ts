@@ -1,13 +1,14 @@
-// The states that an agent goes through, from the search for a cluster to its exit. RULES.md
-// defines the terms, and has the rules for losing a lease (R4) and for finding a cluster (R11).
+// The states that an agent goes through, from the search for a cluster to its exit. RULES.md has
+// the rules for losing a lease (R4) and for finding a cluster (R11).
 //
 //   seeking ──has a cluster──▶ entering ──on disk──▶ joining ──session and lease──▶ quorate
 //                                                       ▲                             │
 //                                                 workloads dead                  lease lost
 //                                                       └────────── fencing ◀─────────┘
 //
-// Any state can change to `exiting` or `exited`. No arrow leads from `fencing` back to `quorate`,
-// because a session has a single, uninterrupted lease (I7).
+// A *session* is one process's right to run *workloads*, such as services. A session ends for good
+// when its lease does (invariant I7), so a fenced agent returns to `joining` to get a new session.
+// Any state can change to `exiting` or `exited`.
 
 import type { AgentStateJson } from '../api-types.ts';
 import { assert } from '../base/pure/assert.ts';
@@ -23,7 +24,10 @@ export type State =
   /** The agent is waiting for a session or a lease. */
   | { readonly kind: 'joining' }
   | { readonly kind: 'quorate'; readonly since: MonotonicMs }
-  /** The workloads are being stopped. `hasFailed` is set if one wasn't confirmed dead in time. */
+  /**
+   * The workloads are being stopped. `hasFailed` means that a workload wasn't confirmed dead in
+   * time.
+   */
   | { readonly kind: 'fencing'; readonly hasFailed: boolean }
   /** The agent is sending its last messages and making its last write, and ignores packets. */
   | { readonly kind: 'exiting' }
@@ -64,8 +68,8 @@ export class AgentStateMachine {
   }
 
   /**
-   * Enters `fencing` and records why. Call it first when a lease is over (R4). It bypasses
-   * `become`, because a crash can fence the agent in any state.
+   * Enters `fencing` and records why. When the lease ends, call this before stopping any workload
+   * (R4). We skip the check in `become`, because a crash can fence the agent in any state.
    */
   beginFence(
     reason: FenceReason,
@@ -108,16 +112,16 @@ export class AgentStateMachine {
   }
 
   /**
-   * Whether our cluster state may be far behind, as after a fence or a start. If so, a change that
-   * is new to us may have happened long ago.
+   * Whether we may have missed many of the voters' decisions, as after a fence or a start. If so, a
+   * change that is new to us may have happened long ago.
    */
   get isCatchingUp(): boolean {
     return this.#isFenced || this.is('joining');
   }
 
   /**
-   * When the agent began to leave the cluster for good. Null if it isn't leaving, and once it has
-   * reached the `final-messages` phase.
+   * When the agent began to leave the cluster for good. Null unless a leave is in progress and has
+   * not yet reached its last phase (departure-state.ts).
    */
   get leavingSince(): MonotonicMs | null {
     const { departure } = this;
@@ -126,8 +130,8 @@ export class AgentStateMachine {
   }
 
   /**
-   * `stopped` or `left` if the agent is exiting for that reason, or else null. Our cluster state
-   * may not show the departure yet.
+   * How the agent is departing, once it is exiting after a stop or a leave, or else null. Our own
+   * row in the member list uses this, because the voters may not have recorded the departure yet.
    */
   get departedAs(): DeparturePlan['kind'] | null {
     return this.isShuttingDown ? (this.departure?.plan.kind ?? null) : null;

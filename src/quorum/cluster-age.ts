@@ -1,13 +1,14 @@
 // Tracks how long our cluster has existed. For its first ten minutes a cluster is *young*, and from
-// then on it is *established* (R11 in RULES.md). A young cluster erases itself when it meets an
-// older one, so we must never mistake an established cluster for a young one.
+// then on it is *established* (R11 in RULES.md). When a young cluster meets an older one with the
+// same name and key, its hosts erase their state and join the older cluster. So we must never
+// mistake an established cluster for a young one.
 //
 // Each host counts the age itself, stores it on disk, and adopts any higher age from a member. The
-// wall clock only measures how long the agent was down. The simpler ways are unsafe:
+// wall clock only measures how long the agent was down.
 //
-// - The creation time in the cluster's id came from another host's wall clock.
-// - A timer in memory would be reset by every restart.
-// - A host that was down would miss an "established" flag in the cluster state.
+// We can't use the creation time in the cluster's id, which came from another host's wall clock. A
+// timer in memory won't do either, because a restart resets it. Nor can the voters decide on an
+// "established" flag, because a host that was down would miss the decision.
 
 import { CLOCK_RESOLUTION_MS } from '../base/pure/timings.ts';
 
@@ -46,7 +47,8 @@ export class ClusterAge {
   advance(now: number, bootMs: number, wallMs: number): void {
     if (isEstablished(this.#ageMs)) return;
     const last = this.#lastAdvance;
-    // `now` stands still during a suspend, so we also consult the coarser `bootMs`, which doesn't.
+    // The monotonic clock stands still during a suspend, so we also consult the coarser uptime,
+    // which keeps running.
     this.#ageMs +=
       last === null
         ? this.#downtimeMs(wallMs)
@@ -56,8 +58,8 @@ export class ClusterAge {
   }
 
   /**
-   * Returns how long the agent was down. If the wall clock has gone back, we can't tell, and return
-   * enough to make the cluster established.
+   * Returns how long the agent was down. If the wall clock has gone back, we can't tell. We then
+   * err on the safe side, and return enough to make the cluster established.
    */
   #downtimeMs(wallMs: number): number {
     const ms = wallMs - (this.#atWallMs ?? wallMs);

@@ -1,9 +1,9 @@
 // The durations that this agent uses right now. They come from the cluster's timing *profile*, such
-// as `lan` (R1 in RULES.md).
+// as `lan` (R1 in RULES.md). The voters record the profile in the *cluster state*.
 //
 // Don't copy a duration: read it from this object each time, because a running cluster can switch
-// to a longer profile. Host A might then keep its lease for 9 s, while voter B, with an old copy of
-// `failMs`, declares A failed after 4.5 s.
+// to a profile with longer durations. Host A might then keep its lease for 9 s, while voter B, with
+// an old copy of `failMs`, declares A failed after 4.5 s.
 
 import {
   isLongerProfile,
@@ -29,8 +29,9 @@ export class CurrentTimings implements Timings {
   }
 
   /**
-   * Adopts the profile that a live member gossips, if it is longer than ours. Gossip-only hosts
-   * have no cluster state, and would otherwise suspect hosts too early.
+   * Adopts the profile that a live member gossips, if it is longer than our fallback profile.
+   * Gossip-only hosts have no cluster state, so they would otherwise miss a switch to a longer
+   * profile, and suspect hosts too early.
    */
   adoptLongerProfile({ values, isLive }: Member): void {
     const memberProfile = values.get(PROFILE);
@@ -44,8 +45,8 @@ export class CurrentTimings implements Timings {
   }
 
   /**
-   * The profile that a voter should gossip. It is null for `lan` and shorter profiles, because the
-   * failure detector treats those alike.
+   * The profile that a voter should gossip, or null for `lan` and shorter profiles. The failure
+   * detector uses the same timeouts for all of those, so gossip-only hosts needn't know.
    */
   get profileToGossip(): ProfileName | null {
     return isLongerProfile(this.profile, 'lan') ? this.profile : null;

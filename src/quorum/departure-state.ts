@@ -14,12 +14,18 @@ import type { ExitReason } from './effect.ts';
 /** What is known when a departure begins. */
 export interface DeparturePlan {
   readonly kind: 'left' | 'stopped';
-  /** Identifies the operator's command to answer when we are done, or null if there is none. */
+  /**
+   * Identifies the operator's command that is waiting for the departure to finish, or null if no
+   * command is waiting.
+   */
   readonly ticket: number | null;
   readonly exit: ExitReason;
   readonly message: string;
   readonly since: MonotonicMs;
-  /** When the `vote` phase gives up waiting, unless the others still need our vote. */
+  /**
+   * When we stop waiting for the voters in the `vote` phase. If the others could lose their
+   * majority without our vote, we wait longer.
+   */
   readonly deadline: MonotonicMs;
 }
 

@@ -2,8 +2,8 @@
 // voter could say "accepted", crash, and come back having forgotten that.
 //
 // Callers queue a *continuation*, a callback that runs once the current state has been written. A
-// write starts at the end of a step (step.ts), and only one is in flight at a time. Changes in the
-// meantime are batched into the next write.
+// write starts after the agent has handled an input (step.ts), and only one write is in flight at a
+// time. Changes in the meantime are batched into the next write.
 
 import type { Continuation, Step } from './step.ts';
 
@@ -13,7 +13,8 @@ const WAITING_MAX = 1000;
 export class DiskWrites {
   /**
    * How many writes we have made while allowed to vote, as stored on disk. Other voters remember
-   * it, so that they notice if our disk is restored from a backup (R6).
+   * this count. If our disk is restored from a backup, they notice that the count has gone down
+   * (R6).
    */
   writeCount: number;
   #isCounting = false;
@@ -44,7 +45,10 @@ export class DiskWrites {
     this.#isCounting = false;
   }
 
-  /** Makes the next write store a count of 0, so that no agent starts from this state again. */
+  /**
+   * Makes the next write store a count of 0, for a state directory that is a copy or is out of
+   * date. An agent refuses to start from a state with that count.
+   */
   markRetired(): void {
     this.writeCount = 0;
     this.stopCounting();

@@ -10,8 +10,8 @@ import { startInForeground } from './foreground.ts';
 const QUORUM_TIMEOUT_MS = 2000;
 
 /**
- * Implements `quorate agent --dev -- npm test`. The agent lives as long as the command, which finds
- * it through QUORATE_SOCKET. Returns the command's exit code.
+ * Implements `quorate agent --dev -- npm test`. Runs the command, stops the agent afterward, and
+ * returns the command's exit code. The command finds the agent through QUORATE_SOCKET.
  */
 export async function runAlongside(
   agent: RunningAgent,
@@ -58,8 +58,8 @@ export function devGreeting(
   const { view } = handle;
   const quorum = view.quorum(handle.nowMs(), handle.bootMs());
   const program = programToSuggest();
-  // Add `--socket` if the commands wouldn't find this agent by default. A second dev agent needs it
-  // even if the user chose no socket, because it picks its own.
+  // Add `--socket` if the commands wouldn't find this agent by default. That can happen even if the
+  // user chose no socket, because a second dev agent picks a path of its own.
   const socketOption = isFoundByDefault(agent.socketPath, io.env, io.uid)
     ? ''
     : ` --socket ${shellWord(agent.socketPath)}`;

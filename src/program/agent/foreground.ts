@@ -1,5 +1,5 @@
 // Runs a command in the foreground, as a shell would, for `quorate agent --dev -- npm test`. Unlike
-// a command under `quorate run`, it holds no lease, so nothing has to kill it at a deadline.
+// with `quorate run`, the command holds no lease, so nothing has to kill it at a deadline.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';

@@ -22,8 +22,8 @@ const ARGUMENT_KINDS: Readonly<Record<string, readonly ('work' | 'host' | 'any')
 const ANSWER_TIMEOUT_MS = 1000;
 
 /**
- * Returns the names that may appear at the cursor, or none if no agent answers. It takes the words
- * after `quorate`, up to and including the one being completed.
+ * Returns the names that may appear at the cursor, or an empty list if no agent answers. The first
+ * argument has the words after `quorate`, up to and including the word being completed.
  */
 export async function completeNames(
   [command = '', ...typed]: readonly string[],

@@ -1,13 +1,13 @@
-// Finds a word in the manual, for `quorate help WORD`. We try three searches, in this order: table
-// rows that define the word (*entries*, see sections.ts), sections with that title, and sections
-// that mention it.
+// Finds a word in the manual, for `quorate help WORD`. For each spelling of the word, we look for
+// table rows that define it (*entries*, see sections.ts), and then for sections with that title.
+// Failing that, we list the sections that mention the word.
 //
 // We compare words by their *key*, a normalized form that ignores case and most punctuation.
 
 import { INDENT, renderEntry, renderPage, renderText } from './render-page.ts';
 import { cellsOf, type ManualEntry, type Section } from './sections.ts';
 
-/** The most sections that `findMentions` quotes. They fill about one screen. */
+/** The maximum number of sections that `findMentions` quotes. They fill about one screen. */
 const MENTIONS_MAX = 6;
 
 /** Returns the text to print about `word`, or null if the manual doesn't have the word. */
@@ -41,16 +41,16 @@ function normalize(text: string): string {
 }
 
 /**
- * Returns the key of a name, ignoring an HTTP method before it, and any value, labels or arguments
- * after it. So `GET /v1/locks` has the same key as `/v1/locks`, and `--join HOSTS` as `join`.
+ * Returns the key of a name, ignoring a leading HTTP method and any trailing value, metric labels
+ * or arguments. So `GET /v1/locks` has the same key as `/v1/locks`, and `--join HOSTS` as `join`.
  */
 function keyOf(name: string): string {
   return normalize(name.replace(/^[A-Z]+ (?=\/)|(?<=^--\S+) .*|[={(?].*/g, ''));
 }
 
 /**
- * Returns the keys to search for, best first. The word as typed is followed by variants: singular,
- * plural, a histogram's name without its suffix, and `socket` for `QUORATE_SOCKET`.
+ * Returns the keys of the word's spellings, best first: as typed, lowercased, singular, plural, a
+ * metric without `_bucket`, `_sum` or `_count`, and a variable without `QUORATE_`.
  */
 function spellingsOf(word: string): string[] {
   const key = keyOf(word);
@@ -99,8 +99,8 @@ function findTitledSections(key: string, sections: readonly Section[]): string[]
  */
 function findMentions(spellings: readonly string[], sections: readonly Section[]): string[] {
   const hasWord = (text: string): boolean => {
-    // Ignore the targets of links. For a word such as `canLose`, match both "can lose" and
-    // "canlose".
+    // Ignore the targets of links. If the text has `canLose`, let both "can lose" and "canlose"
+    // find it.
     const visible = text.replace(/\]\(.*?\)/g, '');
     const words = ` ${normalize(visible)} ${normalize(visible.toLowerCase())} `;
     return spellings.some((key) => words.includes(` ${key} `));
@@ -121,8 +121,8 @@ function findMentions(spellings: readonly string[], sections: readonly Section[]
 }
 
 /**
- * Splits a section into sentences. Each table row and each line of code counts as one. Prose makes
- * the better quote, so it comes first: the caller quotes the first match.
+ * Splits a section into sentences, counting each table row and each line of code as one. The prose
+ * comes first, because the caller quotes the first match, and prose makes a better quote.
  */
 function sentencesOf({ markdown }: Section): string[] {
   const codeOrRow = /^```[\s\S]*?\n```$|^\|.*$/gm;

@@ -1,6 +1,6 @@
 // Adapts the manual's Markdown to a terminal, which can't follow links or wrap a table's cells. A
-// link to a page becomes a `quorate help` command, and a table of definitions (sections.ts) becomes
-// a list.
+// link to a page becomes a `quorate help` command. A table that defines words becomes a list, with
+// one *entry* for each row (sections.ts).
 
 import { wrapWords } from '../../cli/layout.ts';
 import { entriesOf, type ManualEntry } from './sections.ts';

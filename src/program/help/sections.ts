@@ -1,5 +1,5 @@
 // Splits the manual into sections and entries, which `quorate help WORD` searches. An *entry* is a
-// row of a *table of definitions*, which is any table with a column such as "Meaning".
+// row of a *table of definitions*: a table with one of the `DEFINING_HEADERS`, such as "Meaning".
 
 export interface Section {
   /** The section's page, as the TOPIC of `quorate help TOPIC`. */
@@ -60,7 +60,6 @@ export function entriesOf(paragraph: string): ManualEntry[] {
   }));
 }
 
-/** Splits a row of a Markdown table into its cells. */
 export function cellsOf(line: string): string[] {
   return line
     .split('|')
