@@ -1,9 +1,10 @@
-// Tells a gossip-only host whether it can still see most of the voters. Other hosts know that from
-// their lease, but a gossip-only host has none.
+// Tells a *gossip-only* host, which only keeps the member list, whether it can still see most of
+// the voters. Other hosts know that from their lease, but a gossip-only host has no lease.
 //
 // Suppose half of a fleet dies. The survivors no longer reach a majority of the hosts. They would
-// conclude that they are cut off, and a load balancer would drop them all. Seeing most voters at
-// work prevents that (membership/failure-detection/head-count.ts). No lease depends on it.
+// conclude that they are cut off, and a load balancer would drop them all. So a host that sees most
+// voters working doesn't count itself as cut off (membership/failure-detection/head-count.ts). No
+// lease depends on this check.
 //
 // Each voter gossips how many voters there are. Otherwise an agent that starts inside a minority
 // would assume that the few voters it sees are all of them.
@@ -24,7 +25,7 @@ export class VisibleVoters {
     this.#list = list;
   }
 
-  /** Until this is true, voters needn't gossip their count. */
+  /** Whether we have ever listed a gossip-only host. Until then, nobody needs the voter count. */
   get hasSeenGossipOnlyHost(): boolean {
     return this.#hasSeenGossipOnlyHost;
   }

@@ -15,8 +15,8 @@ export function pickFromEmptiestZone<Candidate>(
 }
 
 /**
- * Returns whether no voter has this IP address. One host mustn't gain a majority by running several
- * agents. Always true on loopback or with `mayShareHost`.
+ * Returns whether no voter has this IP address, so that one host can't gain a majority by running
+ * several agents. Loopback addresses are exempt, and `mayShareHost` turns the check off.
  */
 export function isOnSeparateHost(
   address: Address,

@@ -3,9 +3,10 @@
 // using it.
 //
 // Most changes are adopted at once and written later. A majority already has them on disk, so a
-// failover needn't wait for our disk too. Snapshots are written first, and so are changes of the
-// voters, the key or the profile. Otherwise a voter could, for example, acknowledge heartbeats
-// under a new set of voters, crash, and come back voting in the old set.
+// failover needn't wait for our disk too. But we write a snapshot before adopting it, and likewise
+// a change of the voters, the encryption key or the timing profile. Otherwise a voter could, for
+// example, acknowledge heartbeats under a new set of voters, crash, and come back voting in the old
+// set.
 
 import { assert } from '../../base/pure/assert.ts';
 import { hashOfData } from '../../base/pure/hash.ts';
@@ -49,7 +50,7 @@ export class Replica {
   failoverDelaySince: MonotonicMs;
   /**
    * Whether our copy differs from the one that a majority of the voters has for the same version
-   * (replicator.ts). We don't vote until it has been replaced.
+   * (replicator.ts). We don't vote until our copy has been replaced.
    */
   hasDiverged = false;
   /** The versions adopted while handling the current input. Other components are told afterward. */
@@ -107,8 +108,9 @@ export class Replica {
 
   /**
    * The epochs whose acknowledgements count toward our lease: the current one, then the previous
-   * one. An epoch that we are still writing already counts as current, because the voters
-   * acknowledge under it. That is safe, since nothing that we send depends on it (R5).
+   * one. An epoch that we are still writing already counts as current, because the voters'
+   * acknowledgements already name it. We needn't wait for our disk here, since no packet that we
+   * send depends on this list (R5).
    */
   get epochs(): readonly Epoch[] {
     const next = this.#beingWritten;
@@ -119,8 +121,9 @@ export class Replica {
   }
 
   /**
-   * Whether this release understands the feature level in these entries. If not, we must not use
-   * the cluster state or change that contains them (R10).
+   * Whether this release supports the *feature level* in these entries, which says what kinds of
+   * data the cluster may use. If not, we must not use the cluster state or change that contains the
+   * entries (R10).
    */
   understands(entries: readonly Pick<EntryChange, 'namespace' | 'name' | 'value'>[]): boolean {
     return featureLevelOf(entries) <= this.#self.info.meta.featureLevel;

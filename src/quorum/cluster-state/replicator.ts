@@ -1,9 +1,9 @@
 // Gets each new version of the cluster state to every member (R5 in RULES.md).
 //
-// 1. The proposer pushes a decided change to the members. If it changes the voters, each voter also
-//    pushes it to the other voters.
-// 2. Pushes can be lost, so every packet carries its sender's version. If the sender is behind, a
-//    voter or a member that relays its heartbeats resends the missing changes.
+// 1. The proposer pushes a decided change to the members. If the change adds or removes voters,
+//    each voter also pushes it to the other voters.
+// 2. Pushes can be lost, so every packet carries its sender's version. If the sender is behind, the
+//    missing changes are resent by a voter, or by a member that relays the sender's heartbeats.
 // 3. A member that stays behind fetches the whole cluster state, a *snapshot*, over TCP.
 
 import type { Address } from '../../base/pure/ids.ts';
@@ -23,13 +23,15 @@ import { VoterProgress } from './voter-progress.ts';
  * next heartbeat shows that they are behind.
  */
 const RANDOM_RECIPIENTS_MAX = 256;
-/** The least time before we resend changes to a member, in base intervals (sixths of a lease). */
+/**
+ * The minimum time between two sends of changes to a member, in base intervals (sixths of a lease).
+ */
 const RESEND_AFTER_INTERVALS = 1 / 2;
 /** How long we must be behind before we fetch a snapshot, in base intervals. */
 const SNAPSHOT_AFTER_INTERVALS = 1 / 2;
 /**
- * How many voters, on average, resend changes to a member without charging their traffic budget
- * (R14).
+ * How many voters, on average, resend changes to a member for free. The other voters pay from their
+ * *budget*, the rate limit on extra traffic (R14).
  */
 const FREE_RESENDER_COUNT = 2;
 
@@ -68,8 +70,9 @@ export class ClusterStateReplicator {
   }
 
   /**
-   * Pushes a newly adopted change to the members if we proposed it. If we didn't, but it changes
-   * the voters and we are now one, we push it to the old and new voters.
+   * Called when we start to use a new version. If we proposed its change, we push the change to the
+   * members. Otherwise we push only a change of the voters, only if we are now a voter, and only to
+   * the old and new voters.
    */
   onAdopted({ clusterState, before, isOwn }: Adoption, step: Step): void {
     this.#behindSince = null;
@@ -104,9 +107,9 @@ export class ClusterStateReplicator {
   }
 
   /**
-   * Compares the hash of our cluster state with the one in a voter's acknowledgement. For the same
-   * version, they only differ after a bug or a tampered disk. If a majority of the voters agrees on
-   * another hash, we stop voting and fetch their copy.
+   * Compares the hash of our cluster state with the hash in a voter's acknowledgement. For the same
+   * version, the hashes only differ after a bug or a tampered disk. If a majority of the voters
+   * agrees on another hash, we stop voting and fetch their copy.
    */
   compareHash(voter: ClusterMember, version: number, hash: number, step: Step): void {
     voter.reportedStateHash = { version, hash };
@@ -169,7 +172,8 @@ export class ClusterStateReplicator {
 
   /** Whether the member is behind, and the changes that it lacks aren't already on their way. */
   #needsChanges(member: ClusterMember, memberVersion: number, now: MonotonicMs): boolean {
-    // If we have only just adopted a version, its proposer's push is probably under way.
+    // `adoptions` isn't empty if we have only just switched to a new version. The proposer's push
+    // is then probably still on its way to the member.
     if (memberVersion >= this.#replica.version || this.#replica.adoptions.length > 0) return false;
     const waitMs = this.#retryTimeout.timeoutMs(
       RESEND_AFTER_INTERVALS * this.#timings.baseIntervalMs,

@@ -1,5 +1,5 @@
-// Chooses the next change to the cluster state, such as ending a failed host's session, and runs
-// Paxos to decide it.
+// Chooses the next change to the cluster state, such as declaring a host failed, and runs Paxos to
+// decide it.
 
 export { ChangeRequests, isSettled } from './change-requests.ts';
 export { Housekeeping } from './housekeeping.ts';
