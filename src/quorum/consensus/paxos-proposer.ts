@@ -1,5 +1,6 @@
 // One ballot of a Paxos proposer (R5 in RULES.md): it collects promises, picks a value and counts
-// acceptances. paxos.ts sends the messages, and vote/acceptor.ts answers them.
+// acceptances. The value is a `Change` that produces the next version of the cluster state.
+// paxos.ts sends the messages, and vote/acceptor.ts answers them.
 //
 // Suppose voters A and B accept "give the lock to A", and the proposer crashes before telling
 // anyone. The value is decided, although nobody knows it. If C now proposed "give the lock to C"
@@ -9,9 +10,9 @@
 // If any values are reported, we must propose the one with the highest ballot instead of our own
 // (P2c in Lamport's "Paxos Made Simple").
 //
-// Phase 1 is also a *poll*. Each promise says how much longer that voter refuses to end silent
-// members' sessions (R2) or to change the voters (R7). We use that to choose a value that a
-// majority will accept.
+// A voter must wait before it agrees to change the voters (R7), or to end a silent member's
+// *session*, its right to hold locks (R2). Each promise reports the time left, so phase 1 is also a
+// *poll* of what a majority would accept.
 
 import { assert } from '../../base/pure/assert.ts';
 import type { NodeId } from '../../base/pure/ids.ts';
@@ -23,7 +24,9 @@ export interface VoterPromise {
   readonly accepted: { readonly ballot: Ballot; readonly change: Change } | null;
   /** How much longer the voter refuses to change the set of voters (R7). */
   readonly reconfigDelayLeftMs: number;
-  /** For each session in the poll, how much longer the voter refuses to end it (R2). */
+  /**
+   * For each of the attempt's `silentIds`, how much longer the voter refuses to end its session.
+   */
   readonly leftMs: readonly number[];
 }
 
@@ -31,21 +34,24 @@ export interface VoterPromise {
 export interface Poll {
   /** The members whose sessions the proposer would like to end as silent. */
   readonly silentIds: readonly NodeId[];
-  /** Whether a majority has waited long enough to change the voters again (T_reconfig). */
+  /** Whether a majority has waited long enough to change the voters again (R7). */
   readonly isReconfigDelayOver: boolean;
   /** For each of `silentIds`, how long until a majority would end its session. 0 means now. */
   readonly leftMs: readonly number[];
 }
 
-/** Stands in when we skip phase 1. With it, we end no silent sessions and change no voters. */
+/**
+ * The poll to use when we skip phase 1. It allows no silent session to end, and no change of
+ * voters.
+ */
 export const NO_POLL: Poll = { silentIds: [], isReconfigDelayOver: false, leftMs: [] };
 
 /**
  * `preparing` is phase 1, `accepting` is phase 2, and `chosen` means that the value is decided.
  *
- * `idle` means that the promises so far allow no change. A late promise can still allow one. For
- * example, a restarted voter waits longer than the others, so a majority without it may agree
- * sooner.
+ * `idle` means that a majority has promised, but we have nothing to propose that they would accept
+ * yet. A late promise can still start phase 2. For example, a restarted voter waits longer than the
+ * others, so a majority without that voter may agree sooner.
  */
 export type Phase = 'preparing' | 'accepting' | 'chosen' | 'idle';
 
@@ -90,7 +96,7 @@ export class Attempt {
 
   /**
    * Whether a majority has promised, but we need more promises in order to remove a voter. A
-   * removal also takes a majority of the voters that would remain.
+   * removal also needs promises from a majority of the remaining voters.
    */
   get isAwaitingExtraPromises(): boolean {
     return this.#phase === 'preparing' && this.#promises.size >= majorityOf(this.#voters.length);

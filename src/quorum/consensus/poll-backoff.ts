@@ -15,7 +15,10 @@ const BACKOFF_INTERVALS_MAX = 16;
 
 export class PollBackoff {
   readonly #timings: Timings;
-  /** Identifies the set of sessions that we have been polling about. */
+  /**
+   * Identifies the silent hosts' sessions that we are polling about. A *session* is a right to hold
+   * locks.
+   */
   #silentSessionsKey = '';
   /** How many polls about those sessions have been fruitless. */
   #fruitlessPolls = 0;

@@ -1,8 +1,9 @@
 // Tracks the progress of a new cluster that is forming (R11 in RULES.md). verdicts.ts explains the
 // protocol, and turns the facts gathered here into decisions.
 //
-// The *founders* are a cluster's first voters. The cluster has *formed* once they have decided its
-// first sessions. The only voter of a recovered cluster is a founder too.
+// The *founders* are a cluster's first voters. Their first Paxos decision either *forms* the
+// cluster, so that it can run work, or *dissolves* it. After `quorate voters recover`, the only
+// voter counts as a founder too.
 
 import type { ClusterId, NodeId } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -56,7 +57,7 @@ export class Founder {
   }
 
   /**
-   * Records whether ours is among the `clusters` that a former founder has *disowned*. A founder
+   * Records whether our cluster is among the `clusters` that another host has *disowned*. A founder
    * disowns a cluster when it leaves and knows that the cluster can never form.
    */
   recordDisowned(clusters: readonly ClusterId[]): void {

@@ -13,8 +13,8 @@ import type { FirstStartWait } from '../view-types.ts';
 import { type NewHostVerdict, newHostVerdict, type Seed } from './verdicts.ts';
 
 /**
- * The key of a gossiped flag. A host sets it while it is *rejoining*: it has left its cluster for
- * another, but hasn't joined that one yet.
+ * The key of a gossiped flag. A host sets the flag while it is *rejoining*: it has left its cluster
+ * for another, but hasn't joined the other cluster yet.
  */
 export const REJOINING = 'rejoining';
 
@@ -52,8 +52,8 @@ export class NewHost {
   /** Records the addresses that an entry of `join` resolved to. A failed lookup has none. */
   recordLookup(entry: string, addresses: readonly Address[]): void {
     const hosts = groupByHost(addresses);
-    // Keep the answer with the most hosts. A DNS name that lists only healthy hosts shrinks during
-    // a partition, and a minority of the seeds could then pass for a majority.
+    // Keep the answer with the most hosts. A DNS name that lists only healthy hosts returns fewer
+    // addresses during a partition, and a minority of the seeds could then pass for a majority.
     if (hosts.length < (this.#hostsByEntry.get(entry)?.length ?? 0)) return;
     this.#hostsByEntry.set(entry, hosts);
     for (const address of this.#answeredBy.keys()) {
@@ -120,8 +120,8 @@ export class NewHost {
     if (entries.some((entry) => !this.#hostsByEntry.has(entry))) return null;
     return entries.flatMap((entry) => {
       const hosts = this.#hostsByEntry.get(entry) ?? [];
-      // A name that doesn't resolve still counts as one seed, because some platforms publish a
-      // host's name only while the host is up.
+      // A name that doesn't resolve still counts as one seed. Some platforms publish a host's name
+      // only while the host is up, so the name may belong to a seed that is down.
       if (hosts.length === 0) {
         return [{ name: { entry, address: null }, addresses: [], answeredBy: [] }];
       }
@@ -146,7 +146,7 @@ function isNewHost({ clusterHash, values }: Member): boolean {
 
 /**
  * Groups the addresses of one DNS name into hosts. A dual-stack host must not count twice, so we
- * count only IPv4 or only IPv6 addresses, whichever are more. IPv4 wins a tie, so that all agents
+ * count only the family (IPv4 or IPv6) that has more addresses. IPv4 wins a tie, so that all agents
  * choose alike.
  */
 function groupByHost(addresses: readonly Address[]): readonly (readonly Address[])[] {
@@ -157,8 +157,8 @@ function groupByHost(addresses: readonly Address[]): readonly (readonly Address[
 }
 
 /**
- * Returns the texts sorted by their hash. Most of the first few seeds must become voters
- * (verdicts.ts), and in alphabetical order they would often all be in one zone.
+ * Returns the texts sorted by their hash. The first voters must include a majority of the first few
+ * seeds (verdicts.ts). In alphabetical order, those seeds would often all be in one zone.
  */
 function inHashOrder<Text extends string>(texts: readonly Text[]): Text[] {
   return texts.toSorted().sort((a, b) => hash32(a, 0) - hash32(b, 0));

@@ -10,9 +10,10 @@
 // without B, each attempt has a majority of its founders. So a cluster forms only when all its
 // founders have committed to it, and B can only commit to one.
 //
-// A founder commits by making its first Paxos promise. Until then it may give up, so that a founder
-// that never comes doesn't block it forever. Afterward, it stays until it knows how the attempt has
-// ended. Otherwise B could found a second cluster, unaware that A and D have formed the first.
+// A founder commits by making its first Paxos promise. Until then it may give up, so that it
+// doesn't wait forever for a missing founder. Afterward, it stays until it knows how the attempt
+// has ended. Otherwise B could help create a second cluster, unaware that A and D have formed the
+// first.
 
 import { type Incarnation, sameIncarnation } from '../../base/pure/hash.ts';
 import type { Address, NodeId } from '../../base/pure/ids.ts';
@@ -63,8 +64,9 @@ export type NewHostVerdict =
 /** Decides whether a host without a cluster may create one, or else what it is waiting for. */
 export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
   const { self, maxVoters, resolvedSeeds, hostsWithCluster } = facts;
-  // If a cluster exists, we must join it instead. That includes one that we are rejoining. After a
-  // recovery, most seeds may be rejoining at once, and would be enough to found a second cluster.
+  // If a cluster exists, we must join it instead. That also goes for a cluster that we or others
+  // are rejoining. After `quorate voters recover`, most seeds may be between clusters at once, and
+  // there would be enough of them to create a second cluster.
   if (facts.isRejoining) return { kind: 'rejoining' };
   if (hostsWithCluster.length > 0) {
     return { kind: 'cluster-heard', hosts: hostsWithCluster.map(nameOf) };
@@ -93,7 +95,8 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
     return { kind: 'hosts-missing', present: candidates.map(nameOf), needed };
   }
 
-  // Each candidate picks its own founders, so we rank ourselves among all candidates.
+  // Candidates take turns in the order of their ids. Each may pick different founders, so we take
+  // our rank among all candidates, rather than among our own founders.
   const turn = Math.min(candidates.filter(({ id }) => id < self.id).length, founders.length);
   return { kind: 'create', founders, turn };
 }
@@ -110,8 +113,8 @@ function isHostAtSeed({ info, incarnation }: Host, { addresses, answeredBy }: Se
 }
 
 /**
- * Whether this seed's role is known to keep it from voting. An address can pass from one host to
- * another, so we check every host that we know there.
+ * Whether we know that this seed has a role that never votes. An address can pass from one host to
+ * another, so this must hold for every host that we know at the seed's addresses.
  */
 function isKnownNeverToVote(seed: Seed, hosts: readonly Host[]): boolean {
   const hostsAtSeed = hosts.filter((host) => isHostAtSeed(host, seed));
@@ -119,8 +122,9 @@ function isKnownNeverToVote(seed: Seed, hosts: readonly Host[]): boolean {
 }
 
 /**
- * Returns the anchors. With at most f founders, they are the first 2f − 3 seeds. A majority of
- * those is f − 1, which leaves a seat for the creator in case it isn't an anchor.
+ * Returns the anchors. With at most f founders, they are the first 2f − 3 seeds. A majority of the
+ * anchors is then f − 1, which leaves one seat for the host that creates the cluster, in case it
+ * isn't an anchor.
  */
 function anchorsOf(seeds: readonly Seed[], maxVoters: number): readonly Seed[] {
   const foundersMax = maxVoters % 2 === 1 ? maxVoters : maxVoters - 1;
@@ -162,8 +166,8 @@ function seedShortfall(seeds: readonly Seed[], hosts: readonly Host[]): FirstSta
 }
 
 /**
- * Returns an odd number of founders. We come first, then anchors until we have a majority of them.
- * The remaining seats go to the zones with the fewest founders.
+ * Returns an odd number of founders. We pick this host first, and then anchors until the founders
+ * include a majority of the anchors. The remaining seats go to the zones with the fewest founders.
  */
 function chooseFounders(
   { self, maxVoters, mayShareHost }: NewHostFacts,
@@ -200,7 +204,7 @@ export interface FounderFacts {
   readonly hasPromised: boolean;
   /** Every founder has made a promise to one of our own ballots. */
   readonly haveAllPromised: boolean;
-  /** Every founder acknowledges our heartbeats, so each has this cluster on its disk. */
+  /** Every founder acknowledges our lease heartbeats, so each has this cluster on its disk. */
   readonly haveAllJoined: boolean;
   /** Some founder has been missing for `failMs`, the timeout for a silent host. */
   readonly isFounderOverdue: boolean;
@@ -214,11 +218,11 @@ export type FounderVerdict =
   | 'wait'
   /** Run phase 1 of Paxos, only to collect every founder's promise. */
   | 'canvass'
-  /** Propose the first sessions. */
+  /** Propose the first *sessions*, which give members the right to hold locks. */
   | 'form'
   /**
-   * Propose an empty change, which ends the cluster. If a voter reports that it has accepted the
-   * first sessions, Paxos may decide those instead.
+   * Propose an empty change, which ends the cluster. If a voter has already accepted a proposal to
+   * form the cluster, Paxos may decide that proposal instead.
    */
   | 'dissolve'
   /** Forget the cluster, and start over as a new host. */
@@ -232,17 +236,19 @@ export function founderVerdict(facts: FounderFacts): FounderVerdict {
   if (isFounderOverdue && !hasPromised) return 'give-up';
   // Any rival cluster shares a founder with ours, and that founder has now committed to us.
   if (facts.haveAllPromised) return 'form';
-  // Asking for promises makes us promise too, so we wait until everyone seems to be here.
+  // We answer our own request for promises too, which commits us. So we only ask once every founder
+  // has joined.
   if (facts.haveAllJoined) return 'canvass';
-  // If a founder is overdue, we have promised. The cluster may have formed, so we can't just leave.
+  // Had we not promised, an overdue founder would have made us give up above. After our promise,
+  // the cluster may have formed without our knowing, so Paxos has to decide its end.
   return isFounderOverdue ? 'dissolve' : 'wait';
 }
 
 /**
- * Whether a founder that leaves now may *disown* its cluster, that is, tell other hosts that it can
- * never form. That frees the founders that have promised, which might otherwise wait forever. After
- * our own promise, the cluster may have formed without our knowing, so we need proof that it
- * hasn't.
+ * Whether a founder that leaves now may *disown* its cluster, that is, tell other hosts that the
+ * cluster can never form. That frees the founders that have promised, which might otherwise wait
+ * forever. Once we have promised, the cluster may have formed without our knowing, so we need proof
+ * that it hasn't.
  */
 export function mayDisown({ hasPromised, isDissolved, isDisowned }: FounderFacts): boolean {
   return !hasPromised || isDissolved || isDisowned;
