@@ -6,11 +6,13 @@
 // and keeps running the service alongside B.
 //
 // So the lease starts when we *sent* the newest heartbeat that a majority has acknowledged, and
-// lasts for a fixed time, T_lease (Gray and Cheriton, 1989). A voter's own timer can't start before
-// we sent that heartbeat. Ours therefore runs out first, even if packets are delayed or duplicated.
+// lasts for a fixed time, `leaseMs` (Gray and Cheriton, 1989). A voter's own timer can't start
+// before we sent that heartbeat. Ours therefore runs out first, even if packets are delayed or
+// duplicated.
 //
-// An *epoch* lasts from one change of the voters to the next. We never add up acks from different
-// epochs, because such a mix might not overlap with the majority that ends a session.
+// A lease belongs to a *session*, which is this process's right to run workloads. An *epoch* lasts
+// from one change of the voters to the next. We never add up acks from different epochs, because
+// such a mix of voters might not overlap with the majority that ends a session.
 
 import { assert } from '../../base/pure/assert.ts';
 import type { NodeId } from '../../base/pure/ids.ts';
@@ -27,7 +29,7 @@ export interface Instant {
 interface StoredAck {
   readonly epoch: number;
   readonly counter: number;
-  /** The session that the voter supports, or NO_SESSION for a mere "I hear you". */
+  /** The session whose lease this ack renews, or NO_SESSION if it only says "I hear you". */
   readonly session: number;
   /** When we first sent `counter`. */
   readonly sent: Instant;
@@ -35,7 +37,7 @@ interface StoredAck {
 
 /** How many sent heartbeats we remember. We send far fewer during one lease, even with retries. */
 const SENT_HISTORY_MAX = 256;
-/** How many epochs' acks we keep. A lease can rest on the current epoch or the previous one. */
+/** For how many epochs we keep acks. A lease can rest on the current epoch or the previous one. */
 const EPOCHS_KEPT = 2;
 
 export class AckTracker {
@@ -120,7 +122,7 @@ export class AckTracker {
       : this.#timings.leaseMs - msBetween(sentAt, now);
   }
 
-  /** Returns the voters that have acknowledged a heartbeat that we sent within T_lease. */
+  /** Returns the voters that have acknowledged a heartbeat that we sent in the last `leaseMs`. */
   recentlyAckingVoters(voters: readonly NodeId[], epoch: number, now: Instant): NodeId[] {
     return voters.filter((voter) => {
       const ack = this.#ackOf(voter, epoch);

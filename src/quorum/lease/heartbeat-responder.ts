@@ -1,5 +1,6 @@
-// The voter's side of a heartbeat: records what it says about its sender, and acknowledges it (R3
-// in RULES.md). vote/acceptor.ts decides whether the ack supports a lease. The sender's side is in
+// The voter's side of a heartbeat: records what the heartbeat says about its sender, and
+// acknowledges it (R3 in RULES.md). vote/acceptor.ts decides whether the ack renews the lease of
+// the sender's *session*, which is its right to run workloads. The sender's side is in
 // heartbeats.ts.
 
 import type { Address } from '../../base/pure/ids.ts';
@@ -23,7 +24,10 @@ interface Dependencies {
   readonly acceptor: Acceptor;
   readonly voteChecker: VoteChecker;
   readonly router: PeerRouter;
-  /** Renews the member's lock requests (R8). Returns false if ours don't match its `hash`. */
+  /**
+   * Renews the member's lock requests (R8). Returns false instead if our copy of them doesn't match
+   * `hash`.
+   */
   readonly renewRequests: (member: ClusterMember, hash: number, now: MonotonicMs) => boolean;
 }
 
@@ -94,8 +98,8 @@ export class HeartbeatResponder {
   }
 
   /**
-   * Returns the ack for a heartbeat, or null if we may not answer. With each ack, the acceptor
-   * promises not to end the sender's session for a while (R2).
+   * Returns the ack for a heartbeat, or null if we may not answer. Unless the sender's session is
+   * already being ended, the ack commits us not to end that session for a while (R2).
    */
   acknowledge(
     member: ClusterMember,
@@ -106,8 +110,8 @@ export class HeartbeatResponder {
   ): Ack | null {
     const { members, acceptor, replica } = this.#deps;
     const { id, incarnation, info } = member;
-    // Ignore a process whose id another process has taken over (R6). Without acks, it loses its
-    // lease, and stops supporting the leases of others.
+    // Ignore a process whose id another process has taken over (R6). Without acks, the replaced
+    // process loses its lease, and stops renewing the leases of others.
     if (member.hasSession && !members.holdsId(member)) return null;
     const leaseAck = acceptor.acknowledge(
       { id, incarnation, featureLevel: info.meta.featureLevel },
@@ -118,7 +122,7 @@ export class HeartbeatResponder {
     if (leaseAck === null) return null;
 
     // A restarted agent gets no session until its previous one has ended. Only the voters know how
-    // long that will take, so we tell it (R13).
+    // long that will take, so the ack includes the time that we still have to wait (R13).
     const previousSession = member.hasSession ? null : openSessionOf(replica.clusterState, id);
     const waitLeftMs =
       previousSession === null

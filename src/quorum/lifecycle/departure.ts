@@ -17,12 +17,12 @@ import type { Step } from '../step.ts';
 import type { ClusterComponents } from './components.ts';
 
 /**
- * How long a leave waits for the voters, in multiples of `failMs`. It is generous because voters
- * change one at a time, and others may be ahead of us.
+ * How long a leave waits for the voters, in multiples of `failMs`. The timeout is generous because
+ * votes are removed one at a time, and other hosts may be leaving before us.
  */
 const LEAVE_TIMEOUT_FACTOR = 10;
 
-/** Returns the plan for a stop or a leave. `ticket` identifies the waiting command, if any. */
+/** Returns the plan for a stop or a leave. `ticket` is the operator's command to answer, if any. */
 export function planDeparture(
   kind: DeparturePlan['kind'],
   ticket: number | null,
@@ -56,8 +56,8 @@ export function replaceByStop(leave: Departure, stop: DeparturePlan, step: Step)
 }
 
 /**
- * Returns why we may not leave now, or null if we may. A voter needs a majority to remove its vote,
- * and a majority of the remaining voters must be alive.
+ * Returns why we may not leave now, or null if we may. If we are a voter, it takes a majority to
+ * remove our vote, and a majority of the remaining voters must be alive.
  */
 export function leaveRefusal(
   self: LocalNode,
@@ -139,8 +139,8 @@ export function prepareExit(
   if (mustGiveUpVote) departure.markHadVote();
 
   // If the others need our vote, we wait even past the deadline, or they might never have a
-  // majority again. That doesn't apply when we switch clusters, since they abandon this one too
-  // (R11).
+  // majority again. When we leave to join another cluster, we don't wait, because the other members
+  // abandon this cluster too (R11).
   const isBeforeDeadline = step.now < plan.deadline;
   const isVoteNeeded = plan.exit === 'left' && departure.hadVote && othersRemain(components);
   const shouldWait = isBeforeDeadline || isVoteNeeded;
@@ -150,7 +150,8 @@ export function prepareExit(
   }
 
   // The only voter may be about to give us a vote, and would then have no majority without us. So
-  // we ask it to end our session, and stay until it has done so or the deadline passes.
+  // we ask it to record that we have left, by ending our session (our right to run workloads). We
+  // stay until it has done so or the deadline passes.
   const { session } = self;
   const hasSoleVoter = clusterState.voters.length === 1;
   if (hasSoleVoter && isBeforeDeadline && self.state.isQuorate && session !== null) {

@@ -4,13 +4,15 @@
 // timeout they start the database on B. Nobody can reach A to tell it to stop. Unless A stops by
 // itself, and in time, two databases write to the same data.
 //
-// The order matters. First the agent stops being quorate, so that no client is told that it still
-// holds a lock. Then it stops its heartbeats, and has all workloads killed within `stopMs`. Neither
-// step waits for the disk, which may be what hangs. The `fenced` event, which starts the user's
-// hooks, normally waits until the reason for the fence is on disk.
+// The order matters. First the agent stops being quorate, so that it tells no more clients that
+// they hold a lock. Then the agent stops its heartbeats, and has all workloads killed within
+// `stopMs`. Neither step waits for the disk, because a hung disk may be the very problem. The
+// `fenced` event, which starts the user's hooks, normally waits until the reason for the fence is
+// on disk.
 //
-// A fence is never called off, even if the network heals a moment later. lifecycle.ts asks for a
-// new session once the workloads are dead.
+// A fence is never called off, even if the network heals a moment later. It ends our *session*,
+// which is our right to run workloads. lifecycle.ts asks for a new session once the workloads are
+// dead.
 
 import { assert } from '../../base/pure/assert.ts';
 import type { Timings } from '../../base/pure/timings.ts';
@@ -34,8 +36,8 @@ export class Fence {
   #isDonePending = false;
   /**
    * Whether we lost the lease because we are leaving, and asked the voters to end our session
-   * (departure.ts). Our work has already stopped then. We emit neither `fenced` nor `fence-done`,
-   * which would page somebody for a planned change.
+   * (departure.ts). In that case our work has already stopped. We emit neither `fenced` nor
+   * `fence-done`, because their hooks would page somebody for a planned change.
    */
   #isPlannedLeave = false;
 
@@ -53,7 +55,7 @@ export class Fence {
     this.begin('lease-lapsed', message, step);
   }
 
-  /** Fences, and gives the agent's last pause as the reason. */
+  /** Fences, and gives as the reason that this process was frozen or suspended (lateness.ts). */
   beginAfterPause(step: Step): void {
     if (this.#self.state.isQuorate) this.begin('lease-lapsed', this.#lateness.blamePause(), step);
   }
@@ -108,7 +110,7 @@ export class Fence {
   }
 
   /**
-   * Emits `fence-done`. If `fenced` is still waiting for the disk, this event waits to follow it.
+   * Emits `fence-done`. If `fenced` is still waiting for the disk, `fence-done` follows it later.
    */
   emitFenceDone(step: Step): void {
     if (this.#isPlannedLeave) return;
