@@ -1,14 +1,16 @@
-// Tracks the processes in our own cluster: those with a session, and those that are waiting for
-// one. The *member list* (membership/) is wider: it also has gossip-only hosts and other clusters.
-//
-// One id can belong to two processes. Suppose voter A hangs and is restarted, or somebody boots a
-// copy of its disk. If we listened to both, A would have two votes. So each id has one *holder*,
-// and any other process with that id is a *duplicate*. A duplicate normally takes over once the
-// holder has ended or has been silent for T_fail, or when it gets a session (R6 in RULES.md).
+// Tracks the processes in our own cluster: those with a *session* (the right to get a lease and
+// hold locks), and those that are waiting for one. The *member list* (membership/) is wider: it
+// also has gossip-only hosts and other clusters.
 //
 // T_fail (`failMs`) is the silence after which the voters may end a session. An operator's
 // *failover delay* lengthens that wait and every lease. The *base lease* is a lease without the
 // delay.
+//
+// One id can belong to two processes. Suppose voter A hangs and is restarted, or somebody boots a
+// copy of its disk. If we listened to both, A would have two votes. So each id has one *holder*,
+// and any other process with that id is a *duplicate*. A duplicate normally takes over once the
+// holder has ended or has been silent for T_fail, or when the duplicate gets a session (R6 in
+// RULES.md).
 
 import { assert } from '../../base/pure/assert.ts';
 import { type Incarnation, keyOf, sameIncarnation } from '../../base/pure/hash.ts';
@@ -33,7 +35,7 @@ import { ClusterMember } from './cluster-member.ts';
 const OVERDUE_FACTOR = 0.75;
 
 const HOUR_MS = 3_600_000;
-/** How long users still see a host after its session has ended, by the kind of end. */
+/** How long users still see a host after its session has ended, depending on how it ended. */
 const SHOWN_AFTER_END_MS: Readonly<Record<Exclude<End, 'fenced'>, number>> = {
   silent: 24 * HOUR_MS,
   stopped: HOUR_MS,
@@ -57,10 +59,10 @@ export class ClusterMembers {
   #listeningSince: MonotonicMs;
   /** The process that holds each id, including our own. */
   readonly #byId = new Map<NodeId, ClusterMember>();
-  /** The holders and the duplicates, keyed by `keyOf(incarnation)`. */
+  /** The holders and the duplicates, keyed by *incarnation*, which identifies one process. */
   readonly #byIncarnation = new Map<string, ClusterMember>();
   /**
-   * Processes whose id is held by another. They have no vote. A displaced holder stays here too
+   * The processes that don't hold their id, and so have no vote. A displaced holder stays here
    * while its session is open.
    */
   readonly #duplicates = new Set<ClusterMember>();
@@ -153,8 +155,9 @@ export class ClusterMembers {
   silentLeaseLeftMs(now: MonotonicMs): number {
     const extraMs = extraWaitOf(this.#self.clusterState);
     if (extraMs === 0) return 0;
-    // When we are cut off, we lose our base lease before any member is overdue. From then on, half
-    // a lease of silence is enough.
+    // If we are cut off, we lose our base lease before any member counts as overdue, so `isOverdue`
+    // would miss the silent members. Without a base lease, we therefore count a member as silent
+    // after half a lease.
     const isSilent = (member: ClusterMember): boolean =>
       this.#self.hasBaseLease
         ? this.isOverdue(member, now)
@@ -196,7 +199,7 @@ export class ClusterMembers {
         const info =
           this.#byId.get(id)?.info ??
           clusterState?.sessions.find((session) => session.id === id) ??
-          // The founders of a new cluster have no sessions yet.
+          // The first voters of a new cluster have no sessions yet.
           this.#list.all.findLast((member) => member.id === id)?.info;
         return info?.address ?? null;
       })
@@ -229,7 +232,8 @@ export class ClusterMembers {
       const session = this.#sessionOf(member);
       member.session = session;
 
-      // A live process would know by now that its session has ended, so such a hello is stale.
+      // If the cluster state shows this process's session as ended, a live process would know that
+      // by now. A hello that doesn't report the end must therefore be stale.
       const isStale = session !== null && session.end !== null && endedSession < session.number;
       if (isStale) return step.drop('stale-hello');
 
@@ -245,8 +249,9 @@ export class ClusterMembers {
   }
 
   /**
-   * Whether this duplicate may become the holder of its id. An open session isn't enough: a
-   * failover delay can keep it open long after another process has begun to vote (R13).
+   * Whether this duplicate may become the holder of its id. Having an open session isn't enough,
+   * because a failover delay can keep the session open long after another process has begun to vote
+   * under the same id (R13).
    */
   #mayTakeOverId(
     { id, endedSession, hasSession, hasLostVote }: ClusterMember,
@@ -265,8 +270,9 @@ export class ClusterMembers {
   }
 
   /**
-   * Keeps the duplicates of this voter from taking its vote back with an old session (R6). Call
-   * this before telling `member` that its id is free, because it may then start voting.
+   * Keeps the duplicates of `member`, if it is a voter, from taking the vote back with an old
+   * session (R6). Call this before telling `member` that its id is free, because `member` may then
+   * start voting.
    */
   revokeVotesOfDuplicates(member: ClusterMember): void {
     if (!this.holdsId(member) || !isVoter(this.#self.clusterState, member.id)) return;
@@ -285,15 +291,16 @@ export class ClusterMembers {
     }
     const holder = this.#byId.get(member.id);
     if (holder === undefined || !this.#wasAliveSinceStart(holder)) return 'unclear';
-    // We use the holder's own counter: learning of its session doesn't prove that it still runs. A
-    // wrong `in-use` is costly, because a restarted voter would take itself for a copy, and give up
-    // its state directory for good.
+    // We go by the holder's heartbeat counter, not `knownAliveAt`, because learning of the holder's
+    // session doesn't prove that the holder still runs. A wrong `in-use` is costly: a restarted
+    // voter would take itself for a copy, and give up its state directory for good.
     const heardAt = this.#list.get(holder.incarnation)?.sentAtByCounter ?? LONG_AGO;
     return now - heardAt < this.#timings.failMs ? 'in-use' : 'unclear';
   }
 
   /**
-   * Whether the member's last sign of life is from after our start. Gossip reports older ones too.
+   * Whether the member was alive after this agent started. Having heard of it isn't enough, because
+   * gossip also reports signs of life from before our start.
    */
   #wasAliveSinceStart({ knownAliveAt }: ClusterMember): boolean {
     return knownAliveAt >= this.#startedAt;
@@ -360,9 +367,9 @@ export class ClusterMembers {
   /**
    * Removes a replaced process from the member list, unless we have heard it since we started.
    *
-   * After a restart, we assume that the processes in our stored cluster state are alive. If one was
-   * replaced while we were down, it would look as if its host had come back. Until our probes time
-   * out, users would see `alive` for a host that has failed or stopped.
+   * After a restart, we assume that the processes in our stored cluster state are alive. Suppose
+   * host A restarted and then failed while we were down. Its old process would still be on our
+   * list, so users would see A as `alive` until our probes timed out.
    */
   #unlistIfNeverHeard({ incarnation }: Session): void {
     const listed = this.#list.get(incarnation);
@@ -417,7 +424,9 @@ export class ClusterMembers {
     if (!this.holdsId(member)) this.#makeHolder(member);
   }
 
-  /** Removes processes without a session that nobody has heard lately. */
+  /**
+   * Removes the processes that have no session, and have shown no sign of life for twice T_fail.
+   */
   removeStale(now: MonotonicMs): void {
     for (const member of [...this.others, ...this.#duplicates]) {
       if (!member.hasSession && now - member.knownAliveAt > 2 * this.#timings.failMs) {

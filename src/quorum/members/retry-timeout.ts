@@ -15,8 +15,8 @@ import type { ClusterMember } from './cluster-member.ts';
 /** The timeout is this multiple of the round trip, to allow for slightly slower answers. */
 const MARGIN_FACTOR = 1.25;
 /**
- * The cap on the measured timeout, in heartbeat intervals. Waiting longer would risk the lease, and
- * a relay through other members may be faster than the direct route.
+ * The cap on the measured timeout, in heartbeat intervals. Waiting longer would risk our lease.
+ * Besides, a retry that other members relay may be faster than the direct route.
  */
 const TIMEOUT_HEARTBEATS_MAX = 1.25;
 

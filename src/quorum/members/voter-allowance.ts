@@ -1,5 +1,5 @@
-// Works out how much a process may send to the voters (R14 in RULES.md).
-// membership/spreading/budget.ts says why there is a limit.
+// Works out how much a process may send to the voters (R14 in RULES.md). Without a limit, late
+// answers would cause retries, and the retries would keep overloaded voters from recovering.
 //
 // Gossip spreads evenly over the cluster, but everybody's heartbeats go to the same few voters, so
 // that traffic has a budget of its own. We count it in *rounds* per heartbeat interval, where a
@@ -15,16 +15,21 @@ const REGULAR_ROUNDS = 1.05;
  * would save no lease, and would keep overloaded voters from recovering.
  */
 const SPARE_ROUNDS = { withLease: 1.95, withoutLease: 0.2 };
-/** The spare rounds shrink only below this `Conditions.health`, because retries save leases. */
+/**
+ * Retries save leases, so we only cut the spare rounds once `Conditions.health` is below this
+ * value.
+ */
 const FULL_SPARE_HEALTH_MIN = 1 / 4;
 /**
- * A host gets this / hosts² *extra rounds*, to try every route at once: 16 with five hosts, and 1
- * with twenty. We divide by the square because a voter's load grows that fast if all hosts do so.
+ * A host gets *extra rounds*, so that it can try every route at once. Their number is this constant
+ * divided by the square of the host count: 16 with five hosts, and 1 with twenty. If all hosts try
+ * every route, a voter's load grows with that square.
  */
 const SMALL_CLUSTER_ROUNDS = 400;
 /**
- * A voter uses at most this host count, so it keeps some extra rounds in a large cluster. It needs
- * them most, because every lease depends on the voters keeping theirs.
+ * A voter caps the host count at this value, so that it keeps some extra rounds in a large cluster.
+ * Voters need those rounds most, because every lease depends on the voters keeping their own
+ * leases.
  */
 const VOTER_HOST_COUNT_MAX = 9;
 /** How many rounds can be saved up, in addition to the extra rounds. */

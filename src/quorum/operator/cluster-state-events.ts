@@ -18,11 +18,12 @@ import type { ClusterComponents } from '../lifecycle/index.ts';
 import type { Step } from '../step.ts';
 import type { LeaderView } from '../view-types.ts';
 
-/** The most hosts that one event lists by name. */
+/** The maximum number of hosts that one event lists by name. */
 const NAMES_PER_EVENT_MAX = 8;
 
 /**
- * Emits `leader-changed` when the leader changes, or when we lose our lease and no longer know it.
+ * Emits `leader-changed` when the leader changes, or when we lose our lease and so no longer know
+ * who leads.
  */
 export class LeaderEvents {
   /** Identifies the leader that we last reported. Null if we reported no leader, or nothing yet. */
@@ -80,9 +81,9 @@ export function emitLockEvents(
 }
 
 /**
- * Returns whether a host has lost its session, as opposed to stopping or leaving cleanly. A clean
- * exit can release its locks and end its session in one version, which must not look like a
- * failover.
+ * Returns whether a host has lost its session (its right to hold locks), as opposed to stopping or
+ * leaving cleanly. A clean exit can release the host's locks and end its session in one version,
+ * and that must not look like a failover.
  */
 function hasLostSession(id: NodeId, before: ClusterState, after: ClusterState): boolean {
   const number = openSessionOf(before, id)?.number;
@@ -90,7 +91,9 @@ function hasLostSession(id: NodeId, before: ClusterState, after: ClusterState): 
   return session === undefined || session.end === 'fenced' || session.end === 'silent';
 }
 
-/** Returns the entries of a namespace that are in `clusterState` but not in `other`. */
+/**
+ * Returns the entries (named values) of a namespace that are in `clusterState` but not in `other`.
+ */
 function entriesOnlyIn(
   wanted: Namespace,
   clusterState: ClusterState,

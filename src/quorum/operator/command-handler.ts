@@ -69,7 +69,10 @@ const UNCONFIRMED = refused(
   'no majority of the voters has confirmed this, but it may still happen',
 );
 
-/** How long we wait for a change, in sixths of a lease. Voters remember a request just as long. */
+/**
+ * The timeout for a change to the cluster state, in sixths of a lease. The voters remember a
+ * request for the same length of time.
+ */
 const CHANGE_TIMEOUT_INTERVALS = 60;
 
 interface PendingCommand {
@@ -178,8 +181,8 @@ export class CommandHandler {
       return gossipOnlyRefusal(info.name);
     }
 
-    // Without a majority, we refuse changes to the cluster state's settings and entries. They could
-    // only take effect later, when they may no longer be wanted.
+    // Without a majority, we refuse changes to the cluster state's settings and entries (see
+    // `#changeEntry`). Such a change could only take effect later, when it may no longer be wanted.
     const mayChange = components !== null && canChangeClusterState;
     switch (command.kind) {
       case 'leave':
@@ -297,8 +300,8 @@ export class CommandHandler {
     }
     if (to !== null && next === null) return noSuchMemberRefusal(to);
 
-    // Only voters know who is waiting. Other agents accept any member as the successor, and if it
-    // turns out not to be waiting, another host gets the lock.
+    // Only voters know who is waiting, so a non-voter accepts any member as the successor. If that
+    // member turns out not to be waiting, another host gets the lock.
     const isWaiting = lockRequests
       .waiting(clusterState, now)
       .some((request) => request.lock === lock && request.id === next);
@@ -379,13 +382,12 @@ export class CommandHandler {
   }
 
   /**
-   * Writes the entry for a stop or drain, whatever the entry held before (R9).
+   * Writes the entry that stops a lock or drains a host, whatever the entry held before (R9).
    *
    * Our cluster state may be stale. Suppose we're at version 10, and `web` was stopped in 11 and
    * started again in 12. If we asked to stop it now, we would mistake version 11 for our own
-   * success while `web` is running. So we first learn a majority's version, and catch up to it. Any
-   * later version is recent enough to answer from: it was the newest at some time during this
-   * command.
+   * success while `web` is running. So before we ask, we get a majority's newest version, and catch
+   * up to it. Any later version was decided during this command, so we can safely answer from it.
    */
   #writeStopOrDrain(
     ticket: number,
@@ -403,8 +405,9 @@ export class CommandHandler {
       if (request !== null && isSettled(request, clusterState)) {
         if (!isOverruled(request, clusterState)) return DONE;
         if (entryOf(clusterState, entry.namespace, entry.name) !== null) return OVERRULED;
-        // The entry doesn't exist, so nobody has overruled us. Removing any entry also voids a
-        // request to create one (see `lastRemovalVersion`), so we retry.
+        // Our compare-and-set failed, but the entry doesn't exist, so nobody has overruled us. A
+        // request to create an entry also fails if any other entry is removed in the meantime (see
+        // `lastRemovalVersion`), so we retry.
         request = null;
       }
       if (isLeaseConfirmed()) {
@@ -459,7 +462,8 @@ export class CommandHandler {
   }
 
   /**
-   * Changes our advertised address. It reaches the cluster state once the voters have heard of it.
+   * Changes our advertised address. The cluster state shows the new address only after the voters
+   * have heard of it.
    */
   #changeAddress(address: Address): CommandResult {
     this.#self.changeAddress(address);
@@ -517,8 +521,8 @@ export class CommandHandler {
   }
 
   /**
-   * Removes a host that is gone. After a change of role, it may be both a gossip-only member and in
-   * the cluster state, so we check both.
+   * Removes a host that is gone. If the host's role has changed, it may be both in the member list
+   * as a gossip-only member and in the cluster state, so we check both places.
    */
   #forget(
     ticket: number,
@@ -584,8 +588,8 @@ export class CommandHandler {
       // Gossip-only members never see the cluster state, so we also tell them through gossip.
       if (session?.end === 'silent') {
         const failed = this.#membership.list.get(session.incarnation);
-        // If the host's own announcement of its exit has arrived late, `dismiss` would overwrite
-        // it. So we only dismiss a host that is merely silent.
+        // The host's announcement of its own exit may have arrived late, and `dismiss` would
+        // overwrite it. So we only dismiss a host that has announced no exit.
         const isSuspect = failed?.isLive === false && failed.departed === null;
         if (isSuspect) this.#membership.dismiss(failed, step);
       }
@@ -598,7 +602,8 @@ export class CommandHandler {
 }
 
 /**
- * Returns whether a conflicting change has won over this request. Call it once `isSettled` (R9).
+ * Returns whether a conflicting change has won over this request (R9). The result only means
+ * something once `isSettled` is true for the request.
  */
 function isOverruled(request: ChangeRequest, clusterState: ClusterState): boolean {
   if (request.kind === 'failover-delay') {
@@ -618,8 +623,9 @@ function isStopOrDrain({ namespace }: Pick<EntryChange, 'namespace'>): boolean {
 }
 
 /**
- * Returns a refusal if the failover delay would hold up a request until the voters have forgotten
- * it (R13). The request is to remove `hostToForget` if given, or else to change the voters.
+ * Returns a refusal if the failover delay would hold up a request for so long that the request
+ * would time out (R13). The request is to remove `hostToForget` if given, or else to change the
+ * voters.
  */
 function failoverDelayRefusal(
   components: ClusterComponents,
@@ -649,8 +655,8 @@ function sessionNamed(clusterState: ClusterState | null, name: string): Session 
 }
 
 /**
- * Returns the id of the host with this name. We also search the voters, since one may have no
- * session.
+ * Returns the id of the host with this name. We also search the voters, because a voter may be
+ * missing from `sessions`.
  */
 function idNamed(clusterState: ClusterState | null, name: string): NodeId | undefined {
   const voter = clusterState?.voters.find((candidate) => candidate.name === name);
