@@ -40,7 +40,10 @@ export interface ChildGroup {
   signal(name: NodeJS.Signals): void;
   /** Asks for a graceful shutdown. If this is missing, all processes get SIGTERM instead. */
   terminate?(): void;
-  /** Whether only helper daemons such as ssh-agent are left, which aren't worth waiting for. */
+  /**
+   * Whether only helper daemons such as ssh-agent are left, which aren't worth waiting for. Always
+   * false without a cgroup.
+   */
   hasOnlyHelpers?(): boolean;
   /** Whether all of the command's processes are dead. */
   isGone(): boolean;
@@ -60,7 +63,9 @@ export interface WorkloadContext {
   readonly leaseLeftMs: () => number;
   /** The time until another host may start the command. */
   readonly takeoverInMs: () => number;
-  /** A service waits for this before it starts. A rejection counts as a failure to start. */
+  /**
+   * A service doesn't start until this promise resolves. A rejection counts as a failure to start.
+   */
   readonly isReady?: Promise<unknown>;
   /** Called when the service's unit has finished starting. */
   readonly onStarted?: () => void;
@@ -105,8 +110,8 @@ function findDeathSignalTool(): string | null {
 }
 
 /**
- * Returns our own cgroup if we can create cgroups under it. That depends on owners, mounts and
- * controllers, so we simply try.
+ * Returns our own cgroup if we can create cgroups under it, and otherwise null. Whether we can
+ * depends on owners, mounts and controllers, so we simply try.
  */
 function findParentCgroup(): string | null {
   try {
@@ -149,9 +154,9 @@ function newCgroupPath(parent: string): string {
 const GATE_SCRIPT = `read -r _ <&3 && [ "$PPID" = "$0" ] && exec "$@" 3<&-`;
 
 // The script with which the guard kills the group. Processes can fork while others are being
-// killed, so it makes several passes. During a fork bomb, no program can be started, so it kills
-// with shell builtins, and the early passes don't run `sleep`. `readProcess` explains the stat
-// file.
+// killed, so the script makes several passes. A fork bomb may keep any program from starting, so
+// the script kills with shell builtins, and its early passes don't run `sleep`. `readProcess`
+// explains the stat file.
 const KILL_SCRIPT = `[ "$cgroup" ] && echo 1 >"$cgroup/cgroup.kill"
 kill -s KILL -- "-$session"
 for pause in 0 0 0 0 0 1 1 1 1 1; do
@@ -260,7 +265,8 @@ class CommandGroup implements ChildGroup {
       });
       this.#child.once('error', (error) => context.onFailure(error.message));
       this.#child.once('exit', (code, signal) => {
-        // If the guard killed the command, its report may still be in the pipe. Read that first.
+        // If the guard killed the command, the guard's report may still be in its pipe.
+        // `setImmediate` lets Node read the report first, which sets `#isGuardKilling`.
         setImmediate(() => {
           if (signal === 'SIGKILL' && this.#isGuardKilling) context.onUnguarded(PAUSED_REASON);
           if (this.#areOthersOwedSigterm) this.signal('SIGTERM');

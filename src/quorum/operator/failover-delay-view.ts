@@ -40,9 +40,9 @@ export function failoverDelayOf(
 }
 
 /**
- * Returns how long until a majority of the voters has finished the wait that applies to all
- * sessions (`blanketWaitLeftMs`). Returns 0 if we hear no majority. The waits differ, because a
- * voter that restarts begins again.
+ * Returns how long until a majority of the voters will agree to declare any host failed. A voter
+ * refuses for a while after it starts, and after the delay changes (`blanketWaitLeftMs`), so each
+ * has its own time left. Returns 0 if we hear no majority.
  */
 function majorityWaitMs(
   clusterState: ClusterState,
@@ -61,8 +61,9 @@ function majorityWaitMs(
 }
 
 /**
- * Returns the silent hosts with open sessions, and when those sessions will end. For a host that we
- * have never heard, we assume that the silence began when we started.
+ * Returns the silent hosts that still have a session (the right to run work), and how long until
+ * the voters end each session. If we have never heard a host, we assume that its silence began when
+ * we started.
  */
 function silentHosts(
   clusterState: ClusterState,

@@ -1,6 +1,6 @@
 // Caches the rows of the member list (member-views.ts), sorted by name. `MemberEvents` updates the
-// cache, and uses it to tell what has changed. It also saves readers from building up to 10,000
-// rows each.
+// cache, and uses it to tell what has changed. The cache also saves each reader from building up to
+// 10,000 rows.
 //
 // Several callers keep asking for a *selection* of the rows, such as the unstable members. Scanning
 // 10,000 rows takes 20 ms, so we also cache each selection, and update it row by row.
@@ -8,7 +8,10 @@
 import { assert } from '../../base/pure/assert.ts';
 import type { MemberMatcher, MemberRow } from '../view-types.ts';
 
-/** Selections are never evicted, so this limit catches a caller that keeps creating matchers. */
+/**
+ * The maximum number of cached selections. We never evict one, so a caller that passed a new
+ * matcher each time would leak memory.
+ */
 const SELECTIONS_MAX = 16;
 
 export const EVERY_ROW: MemberMatcher = () => true;

@@ -5,10 +5,10 @@
 // both sides of a partition, and each side could have a majority. A process on an old copy of A's
 // disk mustn't vote either, because it has forgotten A's Paxos promises.
 //
-// A process with a session may vote, because the cluster state allows one open session per id.
-// After a power failure, though, nobody gets a session until a majority votes again. So a process
-// without a session asks the other voters two questions. Do they hear another process with its id?
-// How many disk writes do they remember from that id?
+// A process with a *session* (the right to run work) may vote, because the voters allow only one
+// open session per id. After a power failure, though, nobody gets a session until a majority votes
+// again. So a process without a session asks the other voters two questions. Do they hear another
+// process with its id? How many disk writes do they remember from that id?
 
 import { majorityOf } from '../cluster-state-types.ts';
 import type { VoteCheckReply } from '../message.ts';
@@ -16,16 +16,16 @@ import type { VoteCheckReply } from '../message.ts';
 export interface VoteFacts {
   readonly otherVoterCount: number;
   /**
-   * Each other voter's latest answer, if it is newer than T_fail (the timeout for silent hosts).
-   * `new` means that the voter hears no other process with our id. `free` adds that it has been
-   * hearing us for a whole T_fail.
+   * Each other voter's latest answer, unless it is older than T_fail (the timeout for silent
+   * hosts). `new` means that the voter hears no other process with our id. `free` means the same,
+   * and that the voter has also been hearing us for a whole T_fail.
    */
   readonly answers: readonly VoteCheckReply['use'][];
   /** Whether any member, voter or not, has recently reported another process with our id. */
   readonly isIdInUse: boolean;
   /** The write count that is stored on our disk. */
   readonly writesOnDisk: number;
-  /** The most writes that any voter remembers from an earlier process with our id. */
+  /** The highest write count that any voter remembers from another process with our id. */
   readonly writesRemembered: number;
 }
 
@@ -47,13 +47,15 @@ export function voteVerdict({
   if (isIdInUse) return 'id-in-use';
   if (writesRemembered > writesOnDisk) return 'disk-is-old';
 
-  // Any two majorities of the other voters overlap, so two processes can't both pass this check.
+  // Any two majorities of the other voters share a voter, and that voter only answers `free` or
+  // `new` to one process at a time. So two processes can't both pass this check.
   const freeOrNewCount = answers.filter((use) => use === 'free' || use === 'new').length;
   if (freeOrNewCount >= majorityOf(otherVoterCount)) return 'may-vote';
 
-  // With one of three voters dead, the check above could never pass, and the cluster would stay
-  // down. So we also accept a majority that includes ourselves. Two processes could each find such
-  // a majority. As a precaution, its voters must have heard only us for a whole T_fail.
+  // With one of three voters dead, only one other voter can answer, so the check above could never
+  // pass, and the cluster would stay down. So we also accept a majority that includes ourselves.
+  // Two processes with our id could each find such a majority. As a precaution, the other voters in
+  // it must have heard only us for a whole T_fail.
   const freeCount = answers.filter((use) => use === 'free').length;
   return freeCount + 1 >= majorityOf(otherVoterCount + 1) ? 'may-vote' : 'too-few-answers';
 }

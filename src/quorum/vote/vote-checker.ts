@@ -6,9 +6,9 @@
 // longer knows about that value, so it could help decide a different one for the same version.
 //
 // B can't detect this, but the other voters can. Every heartbeat carries the number of writes to
-// the sender's disk, and they remember it. So until it has a session, a process keeps asking them
-// about its id with a `vote-check`. This file sends and answers those messages. may-vote.ts
-// evaluates the answers.
+// the sender's disk, and the voters remember that count. So until it has a *session* (the right to
+// run work), a process keeps asking them about its id with a `vote-check`. This file sends and
+// answers those messages. may-vote.ts evaluates the answers.
 
 import { type Incarnation, sameIncarnation } from '../../base/pure/hash.ts';
 import type { NodeId } from '../../base/pure/ids.ts';
@@ -40,7 +40,7 @@ interface ReportedWrites {
   readonly count: number;
 }
 
-/** One member's answer to whether another process uses our id, and when we asked it. */
+/** One member's answer to whether another process uses our id, and when we sent the question. */
 interface IdUseAnswer {
   readonly use: VoteCheckReply['use'];
   readonly askedAt: MonotonicMs;
@@ -57,12 +57,12 @@ export class VoteChecker {
   /** Each member's latest answer about who uses our id. */
   readonly #answers = new Map<NodeId, IdUseAnswer>();
   /**
-   * For each voter, the two processes with the highest write counts. We keep two, because our
-   * answer must leave out the process that asks. We don't keep the newest two, because the newest
-   * process may be on an old disk.
+   * For each voter's id, the two processes with the highest write counts. We keep two, because our
+   * answer to a `vote-check` must leave out the process that asks. We don't keep the newest two,
+   * because the newest process may be on an old disk.
    */
   readonly #writesByVoter = new Map<NodeId, readonly ReportedWrites[]>();
-  /** The most writes that any voter remembers from another process with our id. */
+  /** The highest write count that any voter remembers from another process with our id. */
   #writesRemembered = 0;
   /** Whether another process may have cast our vote while we ran. `#startVoting` resets this. */
   #mayHaveLostVote = false;
@@ -129,9 +129,9 @@ export class VoteChecker {
   }
 
   /**
-   * Sends a `vote-check` when one is due, until we have a session. It also reevaluates the answers
-   * so far. Checks go out with our heartbeats, often enough to keep the answers fresh. A voter also
-   * asks between heartbeats, if its traffic budget allows (R14).
+   * Sends a `vote-check` when one is due, and reevaluates the answers so far. Does nothing once we
+   * have a session. Checks go out with our heartbeats, often enough to keep the answers fresh. If
+   * we are a voter, we also ask between heartbeats, when our traffic budget allows it (R14).
    */
   tick(isHeartbeatDue: boolean, step: Step): void {
     if (this.#hasNothingToAsk) return;
@@ -163,8 +163,8 @@ export class VoteChecker {
     const isForUs = sameIncarnation(incarnation, this.#self.incarnation);
     if (!isForUs || this.#self.session !== null) return;
 
-    // A write count is useful however late it arrives: the voters that answered first may have
-    // restarted and remember nothing.
+    // A write count is useful however late it arrives, because the voters that answered first may
+    // have restarted and forgotten the count.
     if (isVoter(this.#self.clusterState, from)) {
       this.#writesRemembered = Math.max(this.#writesRemembered, writeCount);
     }
@@ -205,7 +205,7 @@ export class VoteChecker {
 
   /**
    * Returns the answer to a member's `vote-check`: what we know about other processes with its id.
-   * `asked` is the heartbeat counter that the question carried.
+   * `questionCounter` is the heartbeat counter that the question carried.
    */
   answerTo(member: ClusterMember, asked: number, now: MonotonicMs): VoteCheckReply {
     const { id, incarnation } = member;
@@ -240,8 +240,8 @@ export class VoteChecker {
   }
 
   /**
-   * Starts voting. If the vote wasn't ours until now, we first restart the acceptor's waits,
-   * because another process may have granted leases in our name.
+   * Starts voting. If the vote wasn't ours until now, another process may have granted leases under
+   * our id. So we first restart the acceptor's *waits*, during which it declares no host failed.
    */
   #startVoting(now: MonotonicMs): void {
     this.#diskWrites.writeCount = Math.max(this.#diskWrites.writeCount, this.#writesRemembered);
@@ -250,9 +250,10 @@ export class VoteChecker {
       // The other process may have acknowledged a heartbeat a moment ago. We inherit that promise.
       this.#acceptor.restartWaitsAt(now);
     } else if (!this.#acceptor.ownsIdentity) {
-      // Until the others heard us, another process could have granted leases in our name unnoticed.
-      // So the waits count from when we were in contact with every member that answered, but from
-      // no more than `failMs` ago (R13).
+      // Until we were in contact with the members that answered, another process could have granted
+      // leases under our id unnoticed. So the waits count from when the last of those contacts
+      // began. We backdate them by `failMs` at most, so that any failover delay still runs in full
+      // (R13).
       const heardSince = [...this.#answers.keys()].map((id) =>
         Math.min(now, this.#members.get(id)?.directSince ?? now),
       );
