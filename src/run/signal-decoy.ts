@@ -32,7 +32,10 @@ export class SignalDecoy {
   }
 }
 
-/** Spawns a decoy. Like the command, it has its own session, so the terminal's signals miss it. */
+/**
+ * Spawns a decoy. Like the command, it has its own Unix session, so signals from the terminal don't
+ * reach it.
+ */
 function startDecoy(): ChildProcess {
   const decoy = spawn('cat', { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
   decoy.on('error', () => {});

@@ -3,7 +3,10 @@
 import { Failure } from '../cli/failure.ts';
 import { escapeText, type Io } from '../cli/output.ts';
 
-/** We delay a notice about a brief wait this long, so that cron doesn't email about every run. */
+/**
+ * How long we hold back the notice for a wait that should be brief. Otherwise cron would send an
+ * email for every run.
+ */
 const BRIEF_WAIT_MS = 1000;
 
 /** Prints why the command has to wait, whenever the reason changes. */
@@ -21,9 +24,9 @@ export class WaitNotices {
   }
 
   /**
-   * Prints a reason for waiting, unless it repeats the last one. With `isBrief`, we print it only
-   * if it still applies after `BRIEF_WAIT_MS`. `plainHint` is the hint for a string, since a
-   * `Failure` has its own.
+   * Prints a reason for waiting, unless it repeats the last one. With `isLikelyBrief`, we print it
+   * only if it still applies after `NOTICE_DELAY_MS`. `plainHint` is used if `reason` is a string.
+   * A `Failure` has its own hint.
    */
   report(reason: string | Failure, isBrief: boolean, plainHint = ''): void {
     const isFailure = reason instanceof Failure;

@@ -1,4 +1,4 @@
-// The ways in which a workload can end, and their exit codes.
+// The ways in which a supervised command or service can end, and their exit codes.
 
 import { constants } from 'node:os';
 import type { ChildEnd } from './child-group.ts';
@@ -14,7 +14,10 @@ export type RunResult =
       readonly reason: string;
     }
   | { readonly kind: 'not-started'; readonly reason: string }
-  /** We didn't wait: the job has already run, or `--if-free` found the lock unavailable. */
+  /**
+   * We stopped waiting: the job has already run in this period, or `--if-free` found the lock
+   * unavailable.
+   */
   | { readonly kind: 'taken' }
   /** A signal told us to exit before the command was started or restarted. */
   | { readonly kind: 'interrupted'; readonly signal: NodeJS.Signals };
@@ -26,8 +29,8 @@ export interface Ending {
   /** How and when the command's main process ended. Its other processes may still be running. */
   exit: { readonly end: ChildEnd; readonly at: Instant } | null;
   /**
-   * Why we stopped the command, or null if we didn't. Also null if it had already ended, either
-   * with success or at the user's request.
+   * Why we stopped the command, or null if we didn't. Also null if the command had already
+   * succeeded, or exited at the user's request.
    */
   stopped: Stopped | null;
   /**
@@ -51,8 +54,8 @@ export function finalResult(
 }
 
 /**
- * Returns the command's exit code. A 0 becomes 137 (SIGKILL) if we had to stop processes that it
- * left behind, because the work didn't finish.
+ * Returns the command's exit code. If the command succeeded but we had to stop processes that it
+ * left behind, the work didn't finish, so we return 137 (SIGKILL).
  */
 export function exitCodeOfWork({ end, killed }: Extract<RunResult, { kind: 'ended' }>): number {
   return exitCodeOfEnd(end) || (killed ? 128 + constants.signals.SIGKILL : 0);
