@@ -19,8 +19,9 @@ export class Backoff {
   }
 
   /**
-   * Resets the failure count and the pauses if the run was long enough. Call this whenever the
-   * service stops running, and before `recordFailure`.
+   * Resets the failure count and the pauses if the service ran for at least `STABLE_AFTER_MS`. Call
+   * this whenever the service stops running. Call it before `recordFailure`, or the reset would
+   * also erase the failure that ended the run.
    */
   recordRun(ranMs: number): void {
     if (ranMs < STABLE_AFTER_MS) return;

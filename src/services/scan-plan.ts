@@ -30,8 +30,9 @@ export interface Conflict {
 export interface ScanPlan {
   readonly toRefuse: readonly Conflict[];
   /**
-   * The files of services that are already running here. We skip the check of their units: after a
-   * restart of the supervisor, they need their leases back urgently.
+   * The files of services that are already running here. We skip the check of their systemd units.
+   * A supervisor that has just restarted must resume renewing these services' leases before they
+   * expire, so it has no time to spare.
    */
   readonly toApplyAtOnce: readonly ServiceFile[];
   /**
@@ -47,8 +48,9 @@ export function planScan(scanned: readonly ScannedFile[]): ScanPlan {
   const toCheck: ServiceFile[] = [];
   const namesUsing = namesByResource(scanned);
   for (const { name, file, toApply, isRunning } of scanned) {
-    // Each file has its own lock, so two hosts could use a unit or address that two files share. We
-    // refuse both files, except one whose service is already running here.
+    // Each file has its own lock. If two files name the same unit or address, host A could get one
+    // lock and host B the other, and both would use it. So we refuse both files, but make an
+    // exception for a file whose service is already running here.
     const sharedResource = exclusiveResources(file).find(
       (resource) => namesUsing.get(resource)!.length > 1,
     );
@@ -83,9 +85,10 @@ function exclusiveResources(file: ServiceFile | null): readonly string[] {
 }
 
 /**
- * Returns why a renamed service must not start yet, or null if it may. It waits while any host
- * holds or requests a lock in `oldNames`, because that host could run a second copy. It also waits
- * if it has old names and the agent didn't answer (`locks` is null).
+ * Returns why a renamed service must not start yet, or null if it may. The new name has a new lock,
+ * so a host that still has the old file could run a second copy. The service therefore waits while
+ * any host holds or requests a lock in `oldNames`. If the agent didn't answer (`locks` is null), we
+ * assume that those locks are in use.
  */
 export function whyRenameWaits(
   oldNames: readonly string[],

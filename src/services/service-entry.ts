@@ -139,8 +139,8 @@ export class ServiceEntry {
   }
 
   /**
-   * Remembers the old name if this new file has the same settings as a file that was just
-   * `removed`.
+   * Treats this new file as a rename of any just `removed` file that had the same settings, and
+   * remembers the old name.
    */
   detectRename(removed: readonly ServiceEntry[]): void {
     const hash = this.#file?.hash;
@@ -163,7 +163,7 @@ export class ServiceEntry {
     return false;
   }
 
-  /** Refuses the file because others name the same unit or address, and stops its service. */
+  /** Refuses the file and stops its service, because other files name the same unit or address. */
   refuseConflict({ resource, rivals }: Conflict): void {
     this.#otherNames = rivals;
     this.stop(`another file names ${resource}`);
@@ -185,7 +185,8 @@ export class ServiceEntry {
 
   /**
    * Puts the file's settings into effect. An inactive service is replaced, and an active one is
-   * updated in place. If the edit needs a restart, it waits until the service has stopped.
+   * updated in place. An edit that needs a restart doesn't cause one, but is deferred until the
+   * service has stopped.
    */
   apply(file: ServiceFile): void {
     if (!this.#service?.isActive) {
