@@ -1,20 +1,21 @@
-// Tracks one floating address from its first check until its removal, and plans the `ip` commands
-// that add, renew and remove it. floating-addresses.ts runs those commands in batches.
+// Tracks one floating address (an IP address that moves with its service) from its first check
+// until its removal, and plans the `ip` commands that add, renew and remove it.
+// floating-addresses.ts runs the commands of all addresses together, in *batches*.
 //
 // We give the address a *lifetime* (`valid_lft`) that ends at about the same time as the lease, and
 // keep renewing it. If this process dies or hangs, the kernel removes the address before another
 // host may add it. There are two complications.
 //
-// First, the removal may be late. A lifetime only starts when `ip` runs. Also, the kernel may be up
-// to a second late if another address has just changed. In the profiles that allow addresses, a
-// takeover comes at least 1250 ms after the lease ends (T_stop plus T_lag in quorum/RULES.md). Both
-// delays must fit into that time, so `ip` is killed if it takes too long (kernel-deadline.ts). The
-// longer its timeout, the shorter the lifetime has to be.
+// First, the removal may be late. A lifetime only starts when `ip` runs, so a slow `ip` makes it
+// end later. Also, the kernel may be up to a second late if another address has just changed. In
+// the timing profiles that allow addresses, a takeover comes at least 1250 ms after the lease ends
+// (T_stop plus T_lag in quorum/RULES.md). Both delays must fit into that time, so `ip` is killed
+// after a timeout (kernel-deadline.ts). The longer the timeout, the shorter the lifetime has to be.
 //
 // Second, lifetimes are whole seconds. Rounding down could turn a lease of 3 s into a lifetime of
-// 2 s, and the address would vanish during a pause that its service survives. So we renew the
-// address as soon as the lease is extended, when a short timeout still allows the full 3 s. Later
-// renewals are skipped if they would shorten that lifetime.
+// 2 s. If the host then paused for 2.5 s, the service would survive, but its address would vanish.
+// So we renew the address as soon as the lease is extended, when there is still room for a short
+// timeout plus the full 3 s. Later renewals are skipped if they would shorten that lifetime.
 
 import { DEADLINE_STEP_MS } from '../../run/deadline.ts';
 import { sharedClockMs } from '../shared-clock.ts';
@@ -23,7 +24,7 @@ import type { FloatingAddress } from './parse-address.ts';
 
 /** How far a slow `ip` may push an address's lifetime past the end of the lease. */
 const SLACK_MS = 250;
-/** The usual timeout for `ip`. After a successful run, a renewal may get less. */
+/** The usual timeout for `ip`. If the last run succeeded, a renewal may get a shorter timeout. */
 export const IP_TIMEOUT_MS = 700;
 /** The minimum timeout for a renewal after a successful run of `ip`. */
 const QUICK_TIMEOUT_MS = 250;
@@ -32,15 +33,15 @@ const RETRYABLE_TIMEOUT_MS = 150;
 export const RENEW_EVERY_MS = 500;
 /**
  * The renewal interval during IPv6's duplicate address detection, or if the lifetime is only 1 s.
- * With such a lifetime, the usual interval would leave a slow `ip` too little time.
+ * At the usual interval, such a short lifetime could run out before a slow `ip` renews it.
  */
 const RENEW_SOON_MS = 150;
 export const RETRY_DELAY_MS = 50;
 /** How long we wait for IPv6's duplicate address detection, which normally takes up to 2 s. */
 const TENTATIVE_MS_MAX = 10_000;
 /**
- * How many times we announce a newly added address. One announcement may be lost, and some
- * hosts ignore one that comes within a second of another change.
+ * How many times we announce a newly added address to the local network. We repeat the announcement
+ * because it may be lost, and because some hosts ignore it within a second of another change.
  */
 const INITIAL_ANNOUNCEMENTS = 6;
 /**
@@ -134,7 +135,10 @@ export class AddressHold implements HeldAddress {
   #lastRun = NO_RUN;
   #tentativeSinceMs: number | null = null;
   #renewalCount = 0;
-  /** When the lease ends, as `prolong` last saw it. `isNew` is true until the next batch. */
+  /**
+   * When the lease ends, as `prolong` last saw it. `isNew` is true from an extension of the lease
+   * until the next batch is planned.
+   */
   #leaseExtension = { endsAtMs: 0, isNew: false };
 
   constructor(address: FloatingAddress, deps: HoldDependencies) {
@@ -224,7 +228,10 @@ export class AddressHold implements HeldAddress {
     return { ...renewal, isUsable, commands };
   }
 
-  /** Records that the plan is being carried out. For `keep`, it may announce the address. */
+  /**
+   * Records that the plan is being carried out. A `keep` runs no `ip`, so any announcement that is
+   * due is made here.
+   */
   recordPlan(change: IpChange | NoChange): void {
     this.#leaseExtension.isNew = false;
     if (change.kind === 'keep') this.#announceIfDue();
@@ -237,8 +244,8 @@ export class AddressHold implements HeldAddress {
   /** Records the result of a run of `ip`. `failure` is the batch's error, or null on success. */
   recordResult(change: IpChange, failure: string | null): void {
     const didSucceed = failure === null;
-    // Even a brief pause of the host can make `ip` time out, so we tolerate one failure that
-    // follows a success.
+    // Even a brief pause of the host can make `ip` time out. So if the previous run succeeded, we
+    // retry instead of reporting this failure.
     const mayRetry = this.#lastRun.didSucceed;
     this.#lastRun = { ...this.#lastRun, didSucceed, endedAtMs: sharedClockMs() };
 
@@ -252,7 +259,10 @@ export class AddressHold implements HeldAddress {
     }
   }
 
-  /** Reports that `ip` can't put the address on its interface, through `onLost` or `added`. */
+  /**
+   * Reports that `ip` can't put the address on its interface. Calls `onLost` if the address was in
+   * use, and rejects `added` if it was still being added.
+   */
   reportMissing(problem: string): void {
     if (!this.#isWanted) return;
     const reason = `cannot keep ${this.address.ip} on ${this.address.device}: ${problem}`;
@@ -260,7 +270,10 @@ export class AddressHold implements HeldAddress {
     else this.#rejectAdded(reason);
   }
 
-  /** Moves the address to `in-use` after a renewal, unless it was tentative before that run. */
+  /**
+   * Moves the address to `in-use` after a renewal. A new IPv6 address must have been usable before
+   * `ip` ran, since that run otherwise left out any route that the address needs.
+   */
   #onRenewed(): void {
     if (!this.#isWanted) return;
     if (this.#phase !== 'in-use' && !this.#lastRun.wasUsable) return this.#stayTentative();
@@ -297,8 +310,9 @@ interface RenewalFacts extends BatchFacts {
 }
 
 /**
- * Chooses a lifetime and a timeout for `ip`. Together, they end at most `SLACK_MS` after the lease.
- * The lifetime is rounded down to whole seconds, and the timeout gets the remainder.
+ * Chooses a lifetime and a timeout for `ip`. Even if `ip` uses its whole timeout, the lifetime ends
+ * at most `SLACK_MS` after the lease. The lifetime is rounded down to whole seconds, and the
+ * timeout gets the remainder.
  */
 function planRenewal(
   facts: RenewalFacts,

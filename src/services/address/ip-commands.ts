@@ -1,14 +1,14 @@
-// Builds the `ip` commands for a floating address (floating-addresses.ts). They must not affect the
-// host's own addresses.
+// Builds the `ip` commands for a floating address, which moves from host to host with its service.
+// The commands must not affect the host's permanent addresses.
 //
 // In IPv4, deleting the first address in a subnet also deletes the later ones. After a network
-// restart, ours may be the first, and removing it would delete the host's own. So if the host has
-// an address in the subnet, we add ours as a /32.
+// restart, the floating address may be the first, and removing it would delete the permanent one.
+// So if the host has an address in the subnet, we add the floating address as a /32.
 //
-// In IPv6, the addresses in a subnet share one route, which would expire with our short lifetime.
-// So ours is always a /128, with a separate low-priority route if it needs one. We also mark it as
-// deprecated. Otherwise, as the newest address, it would become the source of outgoing packets,
-// even the agent's.
+// In IPv6, the addresses in a subnet share one route, which would expire with the floating
+// address's short lifetime. So we always add a /128, with a separate low-priority route if needed.
+// We also mark the address as deprecated. Otherwise, as the newest address, it would become the
+// source of outgoing packets, even the agent's.
 
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';

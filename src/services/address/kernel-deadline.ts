@@ -1,11 +1,12 @@
 // Runs a program that must either take effect before a deadline, or not at all (R4 in
 // quorum/RULES.md).
 //
-// An address's lifetime (address-hold.ts) counts from the moment `ip` runs. If `ip` is starved of
-// CPU, it may put the address back after another host has taken over. A timer in our own process
-// would be starved too, so we have the kernel enforce the deadline. An interval timer survives
-// `exec`, and its SIGALRM ends the program before it can make another system call. Node can't set
-// such a timer for a child, but Perl can, and services need Perl anyway.
+// We use this for `ip`, which gives a service's address a lifetime that ends with the lease
+// (address-hold.ts). The lifetime counts from the moment `ip` runs, so an `ip` that is starved of
+// CPU may put the address back after another host has taken over. A timer in our own process would
+// be starved too, so we have the kernel enforce the deadline. An interval timer survives `exec`,
+// and its SIGALRM ends the program before it can make another system call. Node can't set such a
+// timer for a child, but Perl can, and services need Perl anyway.
 
 import { type PerlInvocation, perlInvocation } from '../../base/perl.ts';
 
@@ -19,9 +20,9 @@ const SYSCALLS: Partial<Record<NodeJS.Architecture, string[]>> = {
 export const SUPPORTS_DEADLINES = process.arch in SYSCALLS;
 
 /**
- * Sets the timer and executes the command. The timer is relative, so a pause just before setting it
- * would make it late. The script therefore aims 100 ms early, and gives up if a pause used up that
- * margin.
+ * Sets the timer and executes the command. The timer takes a duration, so it would fire late if the
+ * script were paused between computing the duration and setting the timer. The script therefore
+ * aims 100 ms early, and gives up if a pause used up that margin.
  */
 const SCRIPT = `
   my ($setitimer, $clock_gettime, $deadline, @command) = @ARGV;

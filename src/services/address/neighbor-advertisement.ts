@@ -1,8 +1,9 @@
 // Announces an IPv6 address with an unsolicited neighbor advertisement (RFC 4861, 7.2.6), so that
 // the neighbors learn which host has it now.
 //
-// We use Perl, because Node has no raw sockets and `ndptool` can't set the router flag. A gateway
-// needs that flag, or the neighbors would delete their routes through the address.
+// We use Perl, because Node has no raw sockets and `ndptool` can't set the router flag. If a
+// gateway announced its address without that flag, the neighbors would conclude that it is no
+// longer a router, and delete their routes through it.
 
 import { join } from 'node:path';
 import { type PerlInvocation, perlInvocation } from '../../base/perl.ts';

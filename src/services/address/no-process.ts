@@ -1,10 +1,10 @@
-// Stands in for the process of a service that only has addresses. It counts as started once the
-// addresses are up, and ends on any signal.
+// Stands in for the process of a service that only has IP addresses. The service counts as started
+// once the addresses are up, and ends on any signal.
 //
-// We report every outcome as an exit, so that the supervisor keeps the lock until the addresses are
-// gone. A failure to start (`context.onFailure`) would release the lock at once. But this host may
-// already have an address, say if only the second of two has failed. The next host could then add
-// it too.
+// Even a failure to start is reported as an exit, because the lock is then kept until the addresses
+// are gone. `context.onFailure` would release the lock at once. Suppose that host A has added the
+// first of two addresses, and fails on the second. B could then take the lock, and add the first
+// address while A still has it.
 
 import type { ChildGroup, WorkloadContext } from '../../run/child-group.ts';
 

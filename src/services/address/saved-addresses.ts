@@ -1,9 +1,10 @@
-// Records which addresses each service has added to this host, for the next supervisor to read.
+// Records which IP addresses each service may have added to this host. The *supervisor*, the
+// process that runs the services, reads the record after it has been restarted.
 //
 // The service file isn't a reliable record. Suppose an operator changes the address in it while the
 // service runs, and the supervisor is then killed. The next supervisor reads the new file, while
-// the host still has the old address. If it released the lock right away, another host could add
-// the old address too.
+// the host still has the old address. Unaware of that address, the supervisor might release the
+// lock before the address expires, and another host could add it too.
 
 import { join } from 'node:path';
 import { readText, replaceFile } from '../../base/text-file.ts';

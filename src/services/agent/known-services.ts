@@ -27,7 +27,8 @@ interface Write {
 export class KnownServices {
   readonly #deps: Dependencies;
   /**
-   * The services that this host has reported. A name stays here until we have removed its entry.
+   * The services that this host has reported. When a file is deleted, its name stays here until we
+   * have removed the entry from the cluster state.
    */
   readonly #reportedNames = new Set<string>();
   #isWriting = false;
@@ -37,8 +38,9 @@ export class KnownServices {
   }
 
   /**
-   * Adds and removes entries, one at a time, until they match this host's files. Call this after
-   * each report from the supervisor, and also regularly, to retry writes that have failed.
+   * Adds and removes entries, one at a time, until they match this host's files. Does nothing
+   * unless we are quorate. Call this after each report from the supervisor (the process that runs
+   * the services), and also regularly, to retry writes that have failed.
    */
   update(): void {
     const { view, command, after, clock } = this.#deps;
@@ -58,7 +60,8 @@ export class KnownServices {
 
   /**
    * Returns the next change to make, or null. Removals come first, because the number of entries is
-   * limited: an addition that doesn't fit would otherwise block them forever.
+   * limited. Otherwise we would retry an addition that doesn't fit forever, and never reach the
+   * removals that would make room.
    */
   #nextWrite(): Write | null {
     const { clock, services } = this.#deps;
@@ -70,8 +73,8 @@ export class KnownServices {
       .map((stop) => stop.name);
 
     const withoutFile = [...this.#reportedNames].filter((name) => !services.files.includes(name));
-    // After `quorate services remove`, the hosts that had the file may be gone for good, so the
-    // leader removes the entry for them.
+    // After `quorate services remove`, the hosts that had the file may be gone for good. So the
+    // voters' leader removes the entry on their behalf.
     const isLeader = view.leader(clock.nowMs(), clock.bootMs())?.isSelf === true;
     const [obsolete] = [
       ...withoutFile,

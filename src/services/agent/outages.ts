@@ -2,8 +2,8 @@
 //
 // The state alone doesn't tell us. A service that is `starting` may be in the middle of an ordinary
 // move, or may have been failing for an hour. So once a service is down, it stays down until it
-// runs or an operator stops it. If each new attempt cleared the problem, the problem might never
-// last long enough to become an alert.
+// runs or an operator stops it. An alert is only sent for a problem that lasts. If each attempt to
+// start cleared the problem, there might never be an alert.
 
 import type { ClusterServiceJson } from '../service-types.ts';
 

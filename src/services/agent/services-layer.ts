@@ -1,6 +1,7 @@
-// Assembles the agent's side of services. It holds the supervisor's report (own-services.ts),
-// gossips it (service-reports.ts), and records the services' names in the cluster state
-// (known-services.ts). It also keeps unprivileged programs from taking a service's lock.
+// Assembles the agent's side of services. A separate process, the *supervisor*, runs the services
+// and reports on them. The agent stores that report (own-services.ts), gossips it
+// (service-reports.ts), and records the services' names in the cluster state (known-services.ts).
+// It also keeps unprivileged programs from taking a service's lock.
 
 import type { HostContext } from '../../agent/context.ts';
 import type { AgentHandle, LayersForApi } from '../../agent/handle.ts';
@@ -40,8 +41,8 @@ export function createServicesLayer(context: HostContext, started: Notifier): Se
   };
   services.onReport = share;
   // A lock belongs to a service if this host has the service's file, or if the cluster state lists
-  // the name. The file isn't enough: `services.files` is empty until the supervisor first reports
-  // to this agent.
+  // the name. We need the second test because `services.files` is empty after this agent starts,
+  // until the supervisor's first report.
   const isService = (lock: string): boolean =>
     services.files.includes(lock) ||
     context
