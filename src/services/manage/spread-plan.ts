@@ -2,11 +2,11 @@
 
 export interface ServiceToPlace {
   readonly name: string;
-  /** The names of the hosts that can run it. */
+  /** The names of the hosts that can run the service. */
   readonly hosts: readonly string[];
   /** The preferred hosts, best first. */
   readonly prefer: readonly string[];
-  /** The host that runs it now, if any. */
+  /** The host that runs the service now, if any. */
   readonly runsOn: string | null;
 }
 
@@ -34,8 +34,9 @@ export function planServices(services: readonly ServiceToPlace[]): ReadonlyMap<s
     if (host !== undefined) plan.set(name, host);
   }
 
-  // Step 2: keep moving services to hosts that have at least two services fewer. Services on a
-  // preferred host stay there. Every move makes the load more even, so the loop ends.
+  // Step 2: keep moving a service to a host that has at least two fewer services than its current
+  // host. Services on a preferred host stay there. Every move makes the load more even, so the loop
+  // ends.
   const findMove = (): readonly [name: string, to: string] | undefined => {
     for (const service of sorted) {
       const from = plan.get(service.name);

@@ -1,8 +1,8 @@
 // Lets `services add` and `services fetch` report a bad Compose file before they write anything.
 //
-// A Compose file can make Compose open other files and fetch remote ones. It may belong to the
-// service's user, so we must not read it with our root privileges. We check it in a transient
-// systemd unit that has the service's user and environment.
+// The service's user may control the Compose file, which can make Compose open other files and
+// fetch remote ones. So Compose must not read it with our root privileges. We run the check in a
+// transient systemd unit that has the service's user and environment.
 //
 // This is only an early warning. For safety, the same check runs again before each start of the
 // service (../systemd/compose.ts).

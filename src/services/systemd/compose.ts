@@ -1,15 +1,16 @@
-// Checks a Compose file before `docker compose up` starts it.
+// Checks a Compose file before `docker compose up` starts its containers.
 //
 // Docker's daemon starts the containers, so killing the Compose process doesn't kill them. If host
 // A is cut off, its containers would keep running while B starts its own. With a restart policy,
 // they would even come back after a reboot. So every container must have no restart policy, and be
 // in the service's slice (slice.ts), the cgroup that we kill when the lease ends.
 //
-// We never parse or rewrite the file. Compose resolves includes, overrides and variables for us. It
-// runs inside the service's unit, just before each start. The check therefore sees what `up` is
-// about to see, and has no privilege that the service lacks.
+// We never parse or rewrite the file. `docker compose config` resolves includes, overrides and
+// variables for us. Our check runs inside the service's unit, just before each start. It therefore
+// sees what `up` is about to see, and has no privilege that the service lacks.
 //
-// This only catches mistakes. Someone who can edit the file can use Docker to become root.
+// The check only catches mistakes, not attacks: whoever can edit the file can use Docker to become
+// root anyway.
 
 import { execFile } from 'node:child_process';
 import { hostname } from 'node:os';
@@ -17,8 +18,8 @@ import type { Refusal } from '../../base/pure/refusal.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
 
 /**
- * Matches a shell word without command substitution. Our check and `docker compose up` each expand
- * the word, and must get the same result.
+ * Matches a shell word without command substitution. The word is expanded twice, for our check and
+ * for `docker compose up`, and a substituted command could print something different each time.
  */
 const WORD = String.raw`(?:[\w@%+=:,./~$\{\}-]|'[^']*'|"[^"\x60\\(]*")+`;
 const PROJECT_OPTION = `(?:-f|--file|-p|--project-name|--project-directory|--env-file|--profile)[= ]${WORD}`;
@@ -89,7 +90,8 @@ interface DockerInfo {
  * `compose` is the command line up to the word "up".
  */
 export async function checkCompose(compose: readonly string[], slice: string): Promise<void> {
-  // Naming a container after `up` enables its profile, so we check the containers of all profiles.
+  // `up` also starts a container from a disabled Compose profile if the command names that
+  // container. So we check the containers of all profiles.
   const project = await runForJson<ComposeProject>([
     ...compose,
     '--profile=*',
@@ -112,8 +114,8 @@ export async function checkCompose(compose: readonly string[], slice: string): P
 }
 
 /**
- * Lists the edits that would make the Compose file safe. Each kind of edit takes one line, because
- * `quorate status` shows only the last few lines of output.
+ * Lists the edits that would make the Compose file safe. We group the containers by edit, one line
+ * for each edit, because `quorate status` shows only the last few lines of output.
  */
 function requiredEdits({ services = {} }: ComposeProject, slice: string): string[] {
   const describeEdit = (text: string, isNeeded: (container: Container) => boolean): string[] => {

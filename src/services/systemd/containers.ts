@@ -1,8 +1,9 @@
 // Refuses commands that start a container which quorate could not kill.
 //
 // By default, Docker starts containers in cgroups of its own, so they would survive the end of the
-// lease and run on two hosts at once. We therefore require options that put them in the service's
-// slice (slice.ts). For Compose, these options are in its file, which compose.ts checks.
+// lease and run on two hosts at once. We therefore require options that put the containers in the
+// service's slice (slice.ts), the cgroup that we kill. With Compose, these options are in the
+// Compose file, which compose.ts checks.
 //
 // We only see the text of the command, so we miss containers that a script starts.
 
@@ -66,8 +67,8 @@ function validateEngineCall(words: readonly string[], slice: string): Refusal {
   if (wordsBeforeAction.some((word) => REMOTE_OPTION.test(word))) {
     return `${quotedCommand} starts a container through another host, and quorate could not stop it in time`;
   }
-  // Podman's Quadlet units may detach, because systemd watches their conmon process, which lives as
-  // long as the container.
+  // We refuse `--detach`, except in the units that Podman's Quadlet generates. There, systemd
+  // watches Podman's monitor process, conmon, which lives as long as the container.
   const isWatchedBySystemd = engine === 'podman' && optionValue(options, '--sdnotify') === 'conmon';
   if (
     !isWatchedBySystemd &&

@@ -1,26 +1,30 @@
-// Finds and kills the processes that have left a service's slice (slice.ts). Killing the slice
-// would miss them.
+// Finds and kills the processes that have left a service's cgroup, its *slice* (slice.ts). Killing
+// the slice would miss them.
 //
 // A process starts in its parent's cgroup, but root can move it, as Podman does for a container.
 // Resource limits are inherited too, and survive such a move. So we set the unit's `LimitLOCKS=` to
-// a value that identifies the service, called its *mark*. Linux has ignored that limit since
-// 2.4.25.
+// a value that identifies the service, called its *mark*. This is harmless, because Linux has
+// ignored that limit since 2.4.25.
 //
 // The mark misses two cases:
 //
 // - `su` and `runuser` can reset the limits. login-sessions.ts keeps their processes in the slice.
-// - Docker's containers inherit their limits from its daemon (see containers.ts).
+// - Docker's containers inherit their limits from Docker's daemon (see containers.ts).
 
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, readdirSync, readSync } from 'node:fs';
 import { readText } from '../../base/text-file.ts';
 
-/** We spare this DNS server. Podman starts it for one container, but all the others use it too. */
+/**
+ * Podman's DNS server, which we don't kill. It inherits the mark of the service that happens to
+ * start it, but serves other containers too.
+ */
 const SHARED_DNS_SERVER = 'aardvark-dns';
 
 /**
- * Returns the service's mark. It includes the machine id, because we also see processes in
- * containers, which may be quorate hosts with the same service.
+ * Returns the service's mark. A container on this host may itself be a quorate host with the same
+ * service, and we can see its processes. We hash in the machine id so that their mark differs from
+ * ours.
  */
 export function markOf(service: string): number {
   const hash = createHash('sha256').update(`${readText('/etc/machine-id')}${service}`);
@@ -28,11 +32,12 @@ export function markOf(service: string): number {
 }
 
 /**
- * How many times we repeat the scan while marked processes remain. The repeats catch children that
- * were forked just before a kill. Giving up is safe, because a killed process runs no more code.
+ * The maximum number of times that we repeat the scan while marked processes remain. The repeats
+ * catch children that were forked just before a kill. We needn't wait for a killed process to
+ * disappear, because it runs no more code.
  *
- * Without a limit, any user could keep us waiting: by marking ever new processes, or one that is
- * blocked on FUSE and survives SIGKILL.
+ * Any user can put the mark on a process. Without a limit, a user could keep us scanning forever,
+ * by starting more and more marked processes, or one that is blocked on FUSE and survives SIGKILL.
  */
 const RESCANS_MAX = 5;
 

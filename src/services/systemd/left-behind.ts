@@ -2,11 +2,11 @@
 // starts a unit's dependencies along with it, but doesn't stop them when the unit stops.
 //
 // Suppose db.service has RequiresMountsFor=/srv/db, a disk that hosts A and B share. After a move,
-// A still has it mounted, B mounts it too, and each kernel overwrites the other's changes.
+// A still has the disk mounted, B mounts it too, and each kernel overwrites the other's changes.
 // WorkingDirectory= and StateDirectory= imply the same dependency.
 //
 // We can't see whether a disk is shared. So we report the disks that are mounted only for the
-// service, and assume that those mounted at boot or by an automount are the host's own.
+// service, and assume that a disk which is mounted at boot or by an automount is not shared.
 
 import { commandsOfUnit, outputOf, propertiesOf, unitNamesIn } from './systemctl.ts';
 
@@ -36,8 +36,8 @@ const PROPERTIES = [
 type Unit = Record<(typeof PROPERTIES)[number], string>;
 
 /**
- * The targets that a host reaches at boot. We don't follow their dependencies. A mount that they
- * want or require counts as the host's own.
+ * The targets that a host reaches at boot. We don't follow their dependencies, and we assume that a
+ * mount which they want or require is not shared.
  */
 const BOOT_TARGETS = [
   'sysinit.target',
@@ -74,8 +74,8 @@ export async function findLeftBehind(unit: Partial<Unit>): Promise<LeftBehind | 
 
 /**
  * Returns the direct and indirect dependencies of `unit`, or null if systemd does not answer. It
- * leaves out boot targets, `INFRASTRUCTURE` and the host's own mounts. The search is breadth first,
- * with one query for each level.
+ * leaves out boot targets, `INFRASTRUCTURE` and mounts that exist regardless of the service. The
+ * search is breadth first, with one query for each level.
  */
 async function findPulledIn(unit: Partial<Unit>): Promise<Unit[] | null> {
   const seen = new Set([unit.Id, ...BOOT_TARGETS]);
@@ -114,9 +114,10 @@ function isHostMount(unit: Unit): boolean {
 }
 
 /**
- * Returns a mount's What= from its unit files. We avoid systemd's `What` property, because for an
- * active bind mount it names the underlying disk. With it, we would allow a service's first start,
- * but refuse the second, when the mount is active.
+ * Returns a mount's source, as What= in its unit files gives it. systemd's `What` property is only
+ * a fallback: once a bind mount is active, the property names the underlying disk instead of the
+ * directory. We would then take the mount for a disk, and refuse a service's second start after
+ * allowing its first.
  */
 async function configuredSourceOf({ Id, What }: Unit): Promise<string> {
   const text = (await outputOf('systemctl', ['cat', Id])) ?? '';

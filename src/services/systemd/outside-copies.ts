@@ -3,7 +3,7 @@
 // Suppose nginx runs on host A, and host B is on standby. On B, `certbot --nginx` finds nginx
 // stopped, and starts it directly. All looks well until A fails, and B's unit can't bind port 80.
 // We recognize such a copy because it writes the unit's PID file, unlike other uses of the same
-// program. We didn't start it, so we don't kill it.
+// program. We didn't start the copy, so we don't kill it.
 
 import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -22,7 +22,7 @@ interface Copy {
 export class OutsideCopies {
   readonly #onFound: (warning: string) => void;
   readonly #copiesByUnit = new Map<string, Copy>();
-  /** When the next poll is due. It is infinite while a poll is running, so that none overlap. */
+  /** When the next poll is due. It is infinite while a poll is running, so polls can't overlap. */
   #nextPollAtMs = 0;
 
   constructor(onFound: (warning: string) => void) {
@@ -47,7 +47,8 @@ export class OutsideCopies {
   }
 
   async #check(unit: string, program: string, pidFile: string): Promise<void> {
-    // systemd deletes the PID file after a failed start, so we track a known copy by its PID.
+    // When the unit fails to start, systemd deletes the PID file, although the outside copy still
+    // runs. So once we have found a copy, we track it by its PID.
     const known = this.#copiesByUnit.get(unit);
     if (known !== undefined && (await isRunningOutside(unit, program, known.pid))) return;
     this.#copiesByUnit.delete(unit);
@@ -60,8 +61,8 @@ export class OutsideCopies {
 }
 
 /**
- * Returns the PID in a PID file, or null. We let `dd` read it, so that we can't get stuck: the file
- * may be on a hung mount, or be a FIFO or a link to a device.
+ * Returns the PID in a PID file, or null. The file may be on a hung mount, or be a FIFO or a link
+ * to a device, so reading it could block us. We let `dd` read it instead.
  */
 async function readPid(path: string): Promise<number | null> {
   const text = await outputOf('dd', [`if=${path}`, 'iflag=nofollow,nonblock', 'count=1']);

@@ -2,7 +2,7 @@
 //
 // Suppose nginx is ordered after a mount that hangs on host A. `TimeoutStartSec=` doesn't count the
 // time that nginx waits in systemd's job queue, so A would keep the lock forever, although B or C
-// could run the service. We therefore apply the same timeout to that wait.
+// could run the service. We therefore apply the unit's `TimeoutStartSec=` to that wait ourselves.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { outputOf, propertiesOf } from './systemctl.ts';

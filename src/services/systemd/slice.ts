@@ -35,8 +35,9 @@ export class Slice {
 
   /** Starts the slice in a new cgroup. Returns why that failed, or null. */
   async recreate(): Promise<Refusal> {
-    // systemd only removes the old cgroup when it stops an active slice. An inactive slice can have
-    // a cgroup too, created for an enabled unit. So we start the slice, and then stop it.
+    // systemd only removes the old cgroup when it stops an active slice. But an inactive slice can
+    // have a cgroup too, which systemd created for an enabled unit. To remove the cgroup in either
+    // case, we start the slice, and then stop it.
     for (const verb of existsSync(this.path) ? ['start', 'stop'] : []) {
       const problem = await systemctl([verb, this.name]);
       if (problem !== null) return problem;
@@ -47,8 +48,8 @@ export class Slice {
   }
 
   /**
-   * Kills all processes. systemd may start another of the unit's commands afterward, such as
-   * ExecStopPost=, so repeat this until the unit has ended.
+   * Kills all processes in the slice. systemd may then start another command of the service's unit,
+   * such as ExecStopPost=, so repeat this until the unit has ended.
    */
   kill(): void {
     try {
