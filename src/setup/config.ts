@@ -52,7 +52,7 @@ export const commands = [
         return EXIT.done;
       }
 
-      // The value goes last, because a hook can be longer than a line.
+      // The value is the last column, because a hook's command can be longer than a line.
       const rows = Object.entries(settings).map(([name, { value, from }]) => [
         { text: name },
         { text: from },
@@ -81,7 +81,7 @@ function optionsAtNextStart(args: SettingArgs, io: Io, defaultFile: string) {
   return readAgentOptions(args, { ...io.env, QUORATE_CONFIG }, SETTINGS_WITH_HOOKS);
 }
 
-/** Implements `quorate config check`. Throws if a setting or a service file is invalid. */
+/** Implements `quorate config check`. Throws if a setting or a file that we check is invalid. */
 export async function checkSettings(
   args: SettingArgs,
   io: Io,
@@ -89,8 +89,8 @@ export async function checkSettings(
   serviceFiles = serviceNames().map(serviceFilePath),
 ): Promise<number> {
   const { configFile } = optionsAtNextStart(args, io, defaultFile);
-  // With the host's default settings file, check the service files too. A broken one is easy to
-  // miss, because the service keeps its last good definition until the next restart.
+  // With the host's default settings file, check the service files too. A broken service file is
+  // easy to miss, because the service keeps its last good definition until the next restart.
   if (configFile === defaultFile) {
     for (const file of serviceFiles.filter(isReadable)) readServiceFile(file);
   }

@@ -58,8 +58,8 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   const existing = readExistingState();
   const key = peer === null ? null : await promptForKey(io, peer, existing.keyring !== null);
   refuseOtherCluster(existing, key);
-  // A member must leave before it takes the role `gossip`. It would stop voting, but the cluster
-  // might still count on its vote.
+  // A host with the role `gossip` doesn't vote. If a member simply switched to that role, the
+  // cluster might still count on its vote, so the member must leave first.
   if (args.role === 'gossip' && existing.clusterId !== null) {
     throw new Failure(
       EXIT.failure,
@@ -78,8 +78,8 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
     },
   );
 
-  // A host that has left the cluster, or has a new disk, may still have the others as its seeds.
-  // Its agent will join them, so don't announce it as the first host of a new cluster.
+  // A host that has left the cluster, or has a new disk, may still list the cluster's hosts as its
+  // seeds. Its agent will join them, so don't announce this host as the first of a new cluster.
   const joinTarget =
     peer ?? (seed === null && existing.clusterId === null ? peerFromSettings() : null);
   return await new JoinProgress(args, joinTarget, existing).waitAndReport();

@@ -1,5 +1,6 @@
 // Runs `systemctl` and `journalctl`, and parses their output. Nothing here may block the event
-// loop, or services would be killed because nobody extends their deadlines.
+// loop. This process keeps extending each running service's deadline, and a service is killed if
+// its deadline passes (lease-unit.ts).
 
 import { execFile } from 'node:child_process';
 import type { Refusal } from '../../base/pure/refusal.ts';
@@ -22,7 +23,7 @@ export interface UnitState {
   readonly hasNoExitStatus: boolean;
   /** Why the unit ended, such as `exit code 1`. */
   readonly reason: string;
-  /** Identifies this run in the journal. */
+  /** systemd's id for the unit's latest run, by which we find that run's output in the journal. */
   readonly invocationId: string;
 }
 
@@ -68,7 +69,8 @@ export async function propertiesOf<Name extends string>(
   if (units.length === 0) return [];
   const text = await outputOf('systemctl', ['show', ...units, `--property=${names.join(',')}`]);
   if (text === null) return null;
-  // An empty line separates the units, but a command can contain empty lines too.
+  // An empty line separates the units. A command can contain empty lines too, so we only split
+  // where a property name follows.
   const unitSeparator = new RegExp(`\\n\\n(?=(?:${names.join('|')})=)`);
   return text.split(unitSeparator).map((part) => parseProperties(part, names));
 }
@@ -115,8 +117,9 @@ export async function stateOf(unit: string): Promise<UnitState | null> {
 /**
  * Returns the last `count` lines of output from one run of a unit, with long lines truncated.
  *
- * The output goes into our report to the agent, and one journal entry can be of any size. If the
- * report got too large, the cluster would no longer learn this host's services and addresses.
+ * We truncate because one journal entry can be of any size, and the lines go into our report on
+ * this host's services. If that report got too large for the agent, the cluster would no longer
+ * learn this host's services and addresses.
  */
 export async function outputOfRun(invocationId: string, count: number): Promise<readonly string[]> {
   if (invocationId === '') return [];

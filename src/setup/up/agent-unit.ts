@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { EXIT, Failure } from '../../cli/failure.ts';
 
-/** Runs `systemctl VERB UNIT`. If that fails, it throws a Failure with the agent's last error. */
+/** Runs `systemctl VERB UNIT`. On failure, throws a Failure with the agent's last error, if any. */
 export async function controlUnit(
   verb: 'enable' | 'start' | 'stop' | 'restart',
   unit: string,

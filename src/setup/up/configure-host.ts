@@ -25,7 +25,8 @@ import { defaultAdvertisedAddress } from './own-addresses.ts';
 interface HostPlan {
   readonly existing: ExistingState;
   /**
-   * The cluster key that the user gave. Null means keep our key, or generate one if we have none.
+   * The cluster key that the user gave. If null, we keep this host's key, or generate one if the
+   * host has none.
    */
   readonly key: Key | null;
   /** The host that the user named on the command line, if any. It may be our own address. */
@@ -48,19 +49,19 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
   const oldSettings = readFileSync(SETTINGS_FILE, 'utf8');
   const { entries } = readConfigFile(SETTINGS_FILE);
   let settings = role === null ? oldSettings : withSetting(oldSettings, 'role', role);
-  // The settings need no seeds from us if they already list some. The same goes if they set
-  // `max-voters`, which we take as the sign of a single-host cluster.
+  // We only add seeds on our own initiative if the settings have neither `join` nor `max-voters`.
+  // We take `max-voters` as the sign of a single-host cluster, which needs no seeds.
   const hasJoinOrMaxVoters = entries.has('join') || entries.has('max-voters');
   if (existing.clusterId === null && (seed !== null || !hasJoinOrMaxVoters)) {
     settings = withSetting(settings, 'join', [seed ?? (await defaultAdvertisedAddress())]);
   }
-  // The seeds that we add below don't call for a restart. The member works without them for now,
-  // and a restart would move its services.
+  // Decide this now, so that the seeds that we add below don't cause a restart. A running member
+  // works without those seeds, and a restart would move its services.
   const needsRestart = settings !== oldSettings;
 
   // This member has no seeds in its settings, so it was started by hand. Use the known members as
-  // seeds. Without any, the agent would advertise the address of its default route, which the
-  // others may not be able to reach.
+  // seeds, because the agent advertises the address from which it reaches its seeds. Without seeds,
+  // it would pick the address of its default route, which the others may not be able to reach.
   if (existing.clusterId !== null && !hasJoinOrMaxVoters) {
     settings = withSetting(settings, 'join', seedsOf(existing.members));
   }
@@ -71,8 +72,8 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
     makeKeyFile(DEFAULT_KEY_FILE, key ?? undefined);
   } else if (!existsSync(DEFAULT_KEY_FILE) && !entries.has('key-file')) {
     // The key is only in the state directory. Copy it to /etc/quorate, so that a backup of the
-    // settings includes it. Never copy the built-in loopback key: it is public, and the agent would
-    // trust it if it came from the key file.
+    // settings includes it. Never copy the built-in key for agents on loopback. That key is public,
+    // and from a key file the agent would accept it even on a real network.
     const secretKey = existing.keyring.all.find(({ id }) => id !== Key.LOOPBACK.id);
     if (secretKey !== undefined) makeKeyFile(DEFAULT_KEY_FILE, secretKey.key);
   }
@@ -91,7 +92,8 @@ export function seedsOf(members: readonly { readonly address: string }[]): strin
 /** Replaces the contents of the settings file with `text`. */
 export function writeSettings(text: string): void {
   try {
-    // Follow a symbolic link and replace its target, whose mode protects any passwords in it.
+    // If the settings file is a symbolic link, replace the link's target. That preserves the
+    // target's mode, which may protect passwords in the settings.
     replaceFile(existsSync(SETTINGS_FILE) ? realpathSync(SETTINGS_FILE) : SETTINGS_FILE, text);
   } catch (error) {
     throw new Failure(

@@ -9,8 +9,8 @@ export const COPY_COMMAND_HINT =
   'run `quorate up` on a host in the cluster. It prints the full command for this one';
 
 /**
- * Reads the cluster key from stdin, because any user on the host could see an argument. Returns
- * null if the line is empty and the host already has a key, which it then keeps.
+ * Reads the cluster key from stdin, because any user on the host could see a command-line argument.
+ * Returns null if the line is empty and the host already has a key to keep.
  */
 export async function promptForKey(io: Io, seed: string, hasKey: boolean): Promise<Key | null> {
   const hint = hasKey
