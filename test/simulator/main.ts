@@ -142,7 +142,7 @@ async function runCommand(flags: Flags, workers: WorkerPool): Promise<boolean> {
   }
   if (flags.explore !== undefined) return exploreStories(flags.explore, seed, flags, workers);
   if (flags.mutate === 'list') {
-    // Print bare names for shell loops. Skip the mutants that are meant to be harmless.
+    // Print bare names for shell loops. Skip the mutants that no checker is meant to catch.
     for (const { name, caughtBy } of MUTANTS) if (caughtBy !== null) print(name);
     return true;
   }

@@ -26,7 +26,7 @@ export interface OutageFigures {
    * The time from the end of the outage until the cluster is healthy, or Infinity if we gave up.
    */
   readonly recoveryMs: number;
-  /** The most datagrams that one voter received in one second, as a multiple of the normal rate. */
+  /** The busiest voter's peak rate of incoming datagrams, as a multiple of the normal rate. */
   readonly peakRatio: number;
 }
 
@@ -34,7 +34,7 @@ export interface OutageFigures {
 const CALM_MS = 3000;
 /** How long we wait for the cluster to become healthy. */
 const GIVE_UP_MS = 30_000;
-/** The cluster counts as recovered once it stays healthy this long: a little over a lease. */
+/** The cluster has recovered once it stays healthy for this long, which just exceeds a lease. */
 const STABLE_MS = 3250;
 const POLL_MS = 250;
 

@@ -13,8 +13,8 @@ import { World } from './world/world.ts';
 
 const HOST_COUNT = 3;
 /**
- * How many failovers we measure for each round-trip time. The closest call is the profile `local`
- * at 200 ms, which fails by only 4 %. It takes this many trials to see that reliably.
+ * How many failovers we measure for each round-trip time. The profile `local` at 200 ms misses our
+ * limit by only 4 %, and it takes this many trials to see that reliably.
  */
 const TRIALS = 31;
 const LAN_ROUND_TRIP_MS = 1;
@@ -25,8 +25,8 @@ const JITTER = 0.2;
 const SLOWDOWN_MAX = 1.4;
 
 /**
- * Returns the longest tolerated round-trip time in a halving series. The series starts with a time
- * so long that no lease could be renewed.
+ * Returns the longest tolerated round-trip time that we find by starting at two thirds of a lease,
+ * and halving the time after each failure.
  */
 export function toleratedRoundTripMs(timings: Timings): number {
   const lanFailoverMs = medianFailoverMs(timings, LAN_ROUND_TRIP_MS);
@@ -40,7 +40,7 @@ export function toleratedRoundTripMs(timings: Timings): number {
   return roundTripMs;
 }
 
-/** Returns the median failover time, or null if any trial goes wrong. */
+/** Returns the median failover time, or null if any trial times out or has a false alarm. */
 function medianFailoverMs(timings: Timings, roundTripMs: number): number | null {
   const timesMs: number[] = [];
   for (const seed of range(0, TRIALS)) {
@@ -52,9 +52,9 @@ function medianFailoverMs(timings: Timings, roundTripMs: number): number | null 
 }
 
 /**
- * Runs one trial: new hosts form a cluster, one runs a command under a lock, and then it loses
- * power. Returns the time until another host runs the command. Returns null if a stage times out,
- * or if there is a false alarm before the power loss.
+ * Runs one trial: new hosts form a cluster, one host runs a command under a lock, and that host
+ * loses power. Returns the time until another host runs the command. Returns null if a stage times
+ * out, or if there is a false alarm before the power loss.
  */
 function measureFailoverMs(timings: Timings, roundTripMs: number, seed: number): number | null {
   const { profile, leaseMs } = timings;

@@ -1,5 +1,6 @@
-// The checks of `npm run sim -- --suite`, in six parts. main.ts explains scenes, stories and
-// mutants.
+// The checks of `npm run sim -- --suite`, in six parts. A *scene* is a plan of faults, a *story* is
+// a short race that we replay under many *schedules* (orders of events), and a *mutant* is the
+// protocol with one rule removed.
 //
 // - `scenes`: the long scenes pass. `npm test` skips them.
 // - `failover-delay`: the short scenes pass while the failover delay changes at random (R13 in
@@ -24,7 +25,7 @@ type Print = (line: string) => void;
 interface SeedBudget {
   /** The first seed. The parts `scenes`, `failover-delay` and `stories` use it too. */
   readonly seed: number;
-  /** The most seeds to play of each scene. */
+  /** The maximum number of seeds per scene. */
   readonly runs: number;
   /** The limit on real time for all scenes together. */
   readonly seconds: number;

@@ -29,8 +29,8 @@ export class WorkerPool {
   readonly #waiting: ((worker: Worker) => void)[] = [];
 
   constructor(count: number) {
-    // The simulator is bundled, so this URL is the whole program. In a thread, main.ts calls
-    // `serveTasks`.
+    // The simulator is bundled into one file, so each thread loads the whole program from this URL.
+    // main.ts then sees that it is in a thread, and calls `serveTasks`.
     this.#threads = Array.from({ length: count }, () => new Worker(fileURLToPath(import.meta.url)));
     this.#idle = [...this.#threads];
   }

@@ -1,12 +1,13 @@
 // Invariant I12 (src/quorum/RULES.md): an agent's answer to a command is true. A *command* here is
-// a request to the agent, such as to stop a service or to forget a host.
+// a request to the agent, such as to stop a service or to forget a host. The *cluster state* is the
+// data that the voters agree on, in numbered versions.
 //
-// - After the answer `done`, a decided cluster state must show the change.
-// - After a definite refusal, no cluster state may make the change, unless another command asked
-//   for it too.
+// - After the answer `done`, a decided version must show the change.
+// - After a definite refusal, no version may make the change, unless another command asked for it
+//   too.
 //
 // Operators rely on these answers: for example, they edit a service's data once it is reported as
-// stopped. We compare each answer with the cluster states that the nodes write to disk.
+// stopped. We compare each answer with the versions that the agents write to disk.
 // expected-effects.ts says which change each command asks for.
 
 import type {
@@ -106,7 +107,8 @@ interface IssuedCommand {
   readonly expected: ExpectedEffect;
   /**
    * The oldest version that can confirm the command. This is the agent's own version when the
-   * command was issued. With `needsCurrentClusterState`, it is the newest on any node at that time.
+   * command was issued. With `needsCurrentClusterState`, it is the newest version that any agent in
+   * the cluster had then.
    */
   readonly fromVersion: number;
   /**
@@ -133,8 +135,8 @@ class History {
   #uncheckedDoneAnswers: { readonly issued: IssuedCommand; readonly version: number }[] = [];
 
   /**
-   * Returns the id that had this name in `version`. If nobody has written that version yet, uses
-   * the newest one.
+   * Returns the id of the member that had this name in `version`. If `version` hasn't been written
+   * yet, we look in the newest version that has.
    */
   idOf(name: string, version: number): NodeId | undefined {
     const clusterState = this.#clusterStates.get(Math.min(version, this.#newestVersion));
@@ -162,8 +164,8 @@ class History {
       this.#uncheckedDoneAnswers.push({ issued, version });
       return this.#checkDoneAnswers();
     }
-    // After these two errors, the change may still happen: no majority answered, or a leave was
-    // interrupted. So they aren't definite refusals.
+    // The change may still happen after these two errors, so they aren't definite refusals.
+    // `not-confirmed` means that no majority answered, and `leaving` that a leave was interrupted.
     if (
       result.code === 'not-confirmed' ||
       (result.code === 'leaving' && issued.command.kind === 'leave')

@@ -1,14 +1,15 @@
 // Invariants I2 and I3 (src/quorum/RULES.md): the versions of a cluster's state form a single,
 // legal chain.
 // - Each version has one value, and no version is skipped.
-// - A session never reopens, and each id and each name has at most one open session.
+// - A *session* (one process's right to run workloads) never reopens. Each member id and each host
+//   name has at most one open session.
 // - Every lock belongs to an open session, and fencing tokens never decrease.
 // - Each change of the voters begins a new *epoch*. Majorities of consecutive epochs share a voter,
-//   and an epoch lasts at least T_reconfig plus the failover delay, allowing for clock error. A
-//   lone voter is exempt from both rules (R7).
+//   and an epoch lasts at least `reconfigDelayMs` plus the failover delay, allowing for clock
+//   error. An epoch with a single voter is exempt from both rules (R7).
 // - The voter limit never changes, and the timing profile never gets shorter.
 //
-// We check each cluster state when a node asks to write it to disk.
+// We check each cluster state when an agent asks to write it to disk.
 
 import {
   CLOCK_RATE_ERROR,
@@ -48,8 +49,8 @@ export class ClusterStates implements Checker {
   }
 
   /**
-   * Whether this epoch's majorities overlap the next one's, or needn't (see `canVotersFollow`). We
-   * must have seen both epochs already.
+   * Whether the voters of `epoch` and of the next epoch pass `canVotersFollow`. We must have seen
+   * both epochs already.
    */
   doMajoritiesOverlap(cluster: string, epoch: number): boolean {
     return canVotersFollow(this.votersOf(cluster, epoch)!, this.votersOf(cluster, epoch + 1)!);
@@ -193,15 +194,15 @@ export class ClusterStates implements Checker {
 }
 
 /**
- * Whether the voters may change from `previous` to `next`. Every majority of one must overlap every
- * majority of the other. A lone voter that keeps its vote is exempt: it decided the change itself,
- * so it no longer acknowledges heartbeats under the old epoch.
+ * Whether the voters may change from `previous` to `next`. Every old majority must overlap every
+ * new majority. A lone voter that keeps its vote is exempt: it decided the change itself, so it no
+ * longer acknowledges heartbeats under the old epoch.
  */
 function canVotersFollow(previous: readonly string[], next: readonly string[]): boolean {
   if (previous.length === 1 && next.includes(previous[0]!)) return true;
   const sharedCount = previous.filter((voter) => next.includes(voter)).length;
-  // The fewest shared voters that a majority can contain. If the counts for the two sets add up to
-  // more than `sharedCount`, some voter is in both majorities.
+  // Returns the smallest number of shared voters that a majority of a set can contain. If the old
+  // and new sets' numbers add up to more than `sharedCount`, some voter is in both majorities.
   const sharedInMajority = ({ length }: readonly string[]): number =>
     Math.max(0, Math.floor(length / 2) + 1 - (length - sharedCount));
   return sharedInMajority(previous) + sharedInMajority(next) > sharedCount;

@@ -1,8 +1,9 @@
 // Invariant: once the faults stop, the member lists converge on the truth.
 //
 // A scene announces a *calm spell*: a period without faults, with a deadline in it. By that
-// deadline, every agent must list exactly the running processes as alive, with the right session
-// and address. After that, we only check the number of members, and tolerate suspicions.
+// deadline, every agent must list exactly the running processes as alive, with the right address
+// and *session* (a process's numbered right to run workloads). Once the lists have been right, we
+// only check the number of members, and tolerate suspicions.
 //
 // Comparing rows costs more than counting them, so we only compare once the counts match.
 
@@ -21,7 +22,7 @@ export interface CalmSpell {
 export class Convergence implements Checker {
   readonly rule = 'convergence';
   readonly #world: World;
-  /** The announced spells. `convergedMs` is the time of the first match, or null until then. */
+  /** The announced spells. `convergedMs` is when all lists were first right, or null until then. */
   readonly #spells: { readonly spell: CalmSpell; convergedMs: number | null }[] = [];
 
   constructor(world: World) {
@@ -78,8 +79,8 @@ export class Convergence implements Checker {
   }
 
   /**
-   * Whether this row is a suspect that has died without a session. The voters only declare hosts
-   * with a session failed, so this one may stay suspect until it's forgotten.
+   * Whether this row is a suspect that has died without a session. The voters declare a host failed
+   * by ending its session, so a host without a session may stay suspect until it's forgotten.
    */
   #diedWithoutSession({ name, state, sessionNumber }: MemberRow): boolean {
     return (

@@ -4,12 +4,13 @@
 //
 // There are two exemptions:
 //
-// - No event reports the agent's own start or exit. So for its own row we only compare the time,
-//   and only once it has fenced itself.
+// - No event reports the agent's own start or exit, so we can't fully replay its own state. From
+//   its first fence on, we compare its `since` whenever the listed and replayed states agree.
 // - A host that had already failed, stopped or left when the agent first heard of it has no event.
 //
-// For gossip-only hosts, the list and the events come from one cache, so they would agree even if
-// it were stale. We therefore also compare each cached row with a freshly built one.
+// For *gossip-only* hosts, which never hold a lease, the list and the events come from one cache.
+// They would agree even if the cache were stale, so we also compare each cached row with a freshly
+// built one.
 
 import type { MemberStateJson } from '../../../src/api-types.ts';
 import type { CoreEvent, Effect, Input, MemberRow } from '../../../src/quorum/index.ts';
@@ -58,8 +59,8 @@ export class EventsMatchList implements Checker {
   }
 
   /**
-   * Records when an agent fences itself, by watching its own row. The `fenced` event would give too
-   * late a time, because it waits for a disk write.
+   * Records when an agent fences itself, by watching its row in its own list. The `fenced` event
+   * comes too late for this, because the event waits for a disk write.
    */
   stepped(host: Host, _input: Input, effects: readonly Effect[]): null {
     if (!this.#quorateHosts.has(host) || effects.every(({ kind }) => kind === 'send')) return null;
@@ -85,7 +86,7 @@ export class EventsMatchList implements Checker {
   }
 
   memberListRead(host: Host, members: readonly MemberRow[]): string | null {
-    // In its final step, an agent emits no more member events, so its list may be ahead of them.
+    // An agent that has just left emits no more member events, so its list may be ahead of them.
     if (host.process?.node.state === 'left') return null;
     return this.#findStaleRow(host, members) ?? this.#findUnreportedRow(host, members);
   }

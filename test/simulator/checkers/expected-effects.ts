@@ -1,6 +1,7 @@
-// The *expected effect* of a command (a request to the agent) is the change of the cluster state
-// that it asks for. answers.ts uses it to check the agent's answers. The agent has similar code,
-// which we don't reuse because it is what we are testing.
+// The *expected effect* of a command (a request to the agent) is the change that the command asks
+// for in the *cluster state*, the data that the voters agree on. answers.ts uses these effects to
+// check the agent's answers. The agent has similar code, which we don't reuse because it is what we
+// are testing.
 
 import type { ClusterState, Command, NodeId } from '../../../src/quorum/index.ts';
 
@@ -15,8 +16,8 @@ export interface ExpectedEffect {
   /** True if the command names the version that it replaces, and so takes effect at most once. */
   readonly isCompareAndSet?: boolean;
   /**
-   * True if a stale cluster state can't justify `done`. The state must be at least as new as any
-   * node's was when the command began (R9 in src/quorum/RULES.md).
+   * True if a stale cluster state can't justify `done`. The state must be at least as new as the
+   * newest one that any agent had when the command began (R9 in src/quorum/RULES.md).
    */
   readonly needsCurrentClusterState?: boolean;
 }
@@ -29,8 +30,8 @@ interface Agent {
 }
 
 /**
- * Returns the change that this command asks for. Returns null for an unknown member, and for
- * commands that I12 doesn't cover.
+ * Returns the change that this command asks for. Returns null if the command names an unknown
+ * member, or if invariant I12 (true answers) doesn't cover it.
  */
 export function expectedEffectOf(
   command: Command,
@@ -64,7 +65,7 @@ export function expectedEffectOf(
           explains: losesVote(id),
         };
       }
-      // The voters add members by themselves, so an addition can't be blamed on a refused command.
+      // The voters also add voters unasked, so an addition can't be blamed on a refused command.
       return { isConfirmedBy: (clusterState) => isVoter(clusterState, id), explains: () => false };
     }
     default:
@@ -81,7 +82,8 @@ function becomesTrue(isConfirmedBy: ExpectedEffect['isConfirmedBy']): ExpectedEf
 }
 
 function entryEffect({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>): ExpectedEffect {
-  // An *order* is an entry with which an operator stops a lock or drains a host.
+  // An *entry* is a named value in the cluster state. An *order* is an entry with which an operator
+  // stops a lock or drains a host.
   const isOrder = entry.namespace === 'stopped' || entry.namespace === 'drained';
   const isConfirmedBy = ({ entries }: ClusterState): boolean => {
     const stored = entries.find(
@@ -105,8 +107,8 @@ function failoverDelayEffect(
   const explains = ({ failoverDelay: old }: ClusterState, after: ClusterState): boolean => {
     // When a temporary delay expires, the old value returns, which can look like this command.
     const hasExpired = old.untilS !== 0 && old.revertToMs === ms && forMs === null;
-    // An agent that meets another cluster also sets a temporary delay (R13). The expiry time shows
-    // which of the two this is.
+    // An agent that meets another cluster sets a temporary delay by itself (R13). So we only
+    // attribute a temporary delay to this command if it expires at the requested time.
     const { version, untilS } = after.failoverDelay;
     const hasRequestedExpiry = forMs === null || Math.abs(untilS - (wallMs + forMs) / 1000) < 2;
     return version === after.version && isConfirmedBy(after) && hasRequestedExpiry && !hasExpired;
@@ -119,8 +121,8 @@ function forgetEffect(id: NodeId): ExpectedEffect {
     !isVoter(clusterState, id) && !clusterState.sessions.some((session) => session.id === id);
   const explains = (before: ClusterState, after: ClusterState): boolean => {
     const session = before.sessions.find((other) => other.id === id);
-    // A session also disappears when its host returns with a new id. That isn't due to `forget`, so
-    // we require the name to be gone too.
+    // A member's session record also disappears when its host returns with a new id. That isn't due
+    // to `forget`, so we require the name to be gone too.
     return (
       session !== undefined &&
       !after.sessions.some((other) => other.id === id || other.name === session.name)
@@ -130,8 +132,9 @@ function forgetEffect(id: NodeId): ExpectedEffect {
 }
 
 /**
- * Returns a test of whether this member loses its vote while its session is open. Only a command
- * can cause that: on their own, the voters only replace members without a session.
+ * Returns a test of whether this member loses its vote while its *session* (its right to run
+ * workloads) is open. Only a command can cause that: on their own, the voters only replace members
+ * without an open session.
  */
 function losesVote(id: NodeId): ExpectedEffect['explains'] {
   return (before, after) =>

@@ -1,6 +1,6 @@
 // Invariant L2 (src/quorum/RULES.md): when a process crashes, every member reports it as failed
-// within T_fail plus the time for one decision. T_fail is how long the voters wait before they end
-// a silent session.
+// within T_fail plus the time for one decision. T_fail is how long the voters wait before they
+// declare a silent host failed.
 //
 // After each kill, we wait for a `member-failed` event from every survivor. The time limit only
 // applies if the cluster is otherwise healthy:
@@ -9,8 +9,8 @@
 // - The survivors are quorate, hold the same cluster state, and list the victim.
 // - A majority of the voters survives.
 //
-// Any other fault cancels the pending checks, except a further crash that leaves the cluster
-// healthy.
+// Any other fault, or the start of an agent, cancels the pending checks. A further crash doesn't,
+// if it leaves the cluster healthy.
 
 import {
   CLOCK_RATE_ERROR,
@@ -22,7 +22,7 @@ import type { Host, ProcessEnd } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 
-/** The time to decide and spread a version, in units of `baseIntervalMs`. */
+/** The time that we allow to decide and spread a verdict, in base intervals (sixths of a lease). */
 const DECISION_BASE_INTERVALS = 4;
 const DECISION_MS_MIN = 2000;
 /** We only check a crash if there was no fault for this long, plus the longest packet delay. */
@@ -81,7 +81,8 @@ export class FailureReported implements Checker {
   }
 
   onEvent(host: Host, event: CoreEvent): string | null {
-    // A host may have reason to fence itself, such as a clock jump. The cluster isn't healthy then.
+    // A host may fence itself for a reason that we don't track, such as a clock jump. The cluster
+    // is then no longer healthy, so the time limit doesn't apply.
     if (event.type === 'fenced') this.#cancelChecks();
     // A change of the failover delay restarts the voters' wait (R13).
     if (event.type === 'cluster-state-changed' && event.reason.includes('failover delay')) {

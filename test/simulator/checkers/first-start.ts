@@ -1,9 +1,9 @@
 // Rule R11 (src/quorum/RULES.md): new hosts form at most one cluster, and no host abandons that
-// cluster once it has formed.
+// cluster once it has formed. Scenes that deliberately break an assumption are exempt.
 //
 // The *founders* are the first voters of a new cluster. The cluster has *formed* once they have
-// decided to open sessions. A founder that gives up before then may *disown* the cluster, which
-// tells the others that it can never form.
+// decided to let members run workloads. A founder that gives up before then may *disown* the
+// cluster, by telling the others that the cluster can never form.
 //
 // Mistakes here seldom lead to harm that other checkers would see, such as two holders of one lock.
 // So we look for the mistakes themselves, in what the hosts write to disk.

@@ -22,7 +22,7 @@ import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 
 /**
- * The real age up to which a host may consider its cluster young: ten minutes on the slowest clock.
+ * The greatest true age at which a cluster may count as young: ten minutes on the slowest clock.
  */
 const YOUNG_MS_MAX = 600_000 / (1 - CLOCK_RATE_ERROR);
 
@@ -31,8 +31,8 @@ export class KeepsState implements Checker {
   readonly #world: World;
   readonly #createdAtMs = new Map<ClusterId, number>();
   /**
-   * When each host last began to stop its workloads. We take that as its decision to leave the
-   * cluster, since it only erases its state once they have stopped.
+   * When each host last began to stop its workloads. A host decides to leave, stops its workloads,
+   * and only then erases its state. So we judge an erasure by the cluster's age at this time.
    */
   readonly #leavingSinceMs = new Map<Host, number>();
 
