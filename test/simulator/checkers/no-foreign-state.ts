@@ -1,9 +1,10 @@
-// Checks that an id belongs to one cluster (I10 in src/quorum/RULES.md), and two related rules.
+// Checks that a member's id belongs to one cluster (I10 in src/quorum/RULES.md), and two related
+// rules.
 // - An id stays in its cluster, except that `recover` may move it once. Copied disks are exempt.
 // - A host only *rejoins* (gives up its cluster to join another) if another cluster exists, or if
-//   its own never formed.
-// - A host only creates a cluster on its own if it is a founder or is recovering. A cluster that
-//   the scene put on the disks is exempt.
+//   its own cluster never formed.
+// - A host only creates a cluster with a single voter if it was launched with `isFounder` or is
+//   recovering. A cluster that the scene put on the disks is exempt.
 //
 // We compare the cluster id in each disk write with what the scene allows that host to do.
 
@@ -18,7 +19,10 @@ export class NoForeignClusterState implements Checker {
   readonly #clusterOf = new Map<NodeId, string>();
   /** The ids that a recovery has already moved to a new cluster. */
   readonly #recoveredIds = new Set<NodeId>();
-  /** Every cluster seen so far, and whether it has *formed*: has ever had a session. */
+  /**
+   * Every cluster seen so far, and whether it has *formed*. A cluster has formed once its voters
+   * have opened a session, which allows a member to get a lease.
+   */
   readonly #hasFormedByCluster = new Map<string, boolean>();
 
   constructor(world: World) {

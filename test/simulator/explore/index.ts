@@ -1,7 +1,7 @@
-// Systematic exploration. Whereas scenes rely on random faults, this plays one short story under
-// many orderings of its packets, commands and disk writes.
+// Systematic exploration. Whereas the simulator's scenes rely on random faults, this plays one
+// short story under many orderings of its packets, commands and disk writes.
 //
-// - A *story* (story.ts) is a cluster in which a few things happen at once.
+// - A *story* (story.ts) is a small scenario in which a few things happen to a cluster at once.
 // - The *director* (director.ts) holds the resulting events back, and releases them one at a time.
 // - A *schedule* (schedule.ts) lists the *deviations* from the director's normal order, such as a
 //   packet that is lost.

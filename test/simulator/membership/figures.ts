@@ -43,8 +43,8 @@ export function measurePauseUntilSuspectMs(cluster: GossipCluster): number {
 }
 
 /**
- * Stalls one host for four seconds. A second after it wakes up, crashes another. Returns the time
- * until all the survivors suspect the crashed host.
+ * Stalls host A for four seconds, and crashes host B a second after A wakes up. Returns the time
+ * until all the survivors suspect B.
  */
 export function measureCrashAfterStallMs(cluster: GossipCluster): number {
   const [stalled, victim] = cluster.random.sample(cluster.running, 2);
@@ -95,7 +95,7 @@ export function measureJoinMs(cluster: GossipCluster): number {
   });
 }
 
-/** Returns the time until every agent lists all the others as live. */
+/** Returns the time until every agent lists all the others as live. All hosts must be running. */
 export function measureConvergenceMs(cluster: GossipCluster): number {
   return cluster.timeUntil(({ list }) => list.liveCount === cluster.hosts.length - 1);
 }
