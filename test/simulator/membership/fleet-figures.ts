@@ -17,7 +17,7 @@ export interface Observation {
   readonly cutOff: ReadonlySet<GossipHost>;
   /** The hosts that ever claimed to be in the majority while they had suspects. */
   readonly confident: ReadonlySet<GossipHost>;
-  /** The most datagrams that reached one host within a second. */
+  /** The highest number of datagrams that reached one host within a second. */
   readonly peakReceived: number;
   /** The datagrams sent per host in the busiest second. */
   readonly peakSent: number;
@@ -106,7 +106,10 @@ export function heal(cluster: GossipCluster): Observation {
   return observeUntil(cluster, ({ suspects }) => suspects.size === 0);
 }
 
-/** Crashes the last `count` running hosts, and waits until just the dead hosts are suspected. */
+/**
+ * Crashes the last `count` running hosts, and waits until every survivor suspects exactly the dead
+ * hosts.
+ */
 export function massFailure(cluster: GossipCluster, count: number): Observation {
   for (const host of cluster.running.slice(-count)) cluster.crash(host);
   const dead = cluster.hosts.filter(({ isRunning }) => !isRunning);
@@ -115,7 +118,7 @@ export function massFailure(cluster: GossipCluster, count: number): Observation 
 
 /**
  * Cuts the links between odd and even hosts, and watches the cluster for 20 seconds. The first
- * `count` hosts keep all their links, and act as bridges.
+ * `bridgeCount` hosts keep all their links, and act as bridges.
  */
 export function bridgedHalves(cluster: GossipCluster, count: number): Observation {
   cluster.network.lossOf = (from, to) =>

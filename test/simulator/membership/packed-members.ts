@@ -5,15 +5,15 @@
 // object out. `pack` writes it back after the current *step*, such as one packet or timer tick.
 //
 // Some states don't fit into a row, for example that of a member being probed. Such a member is
-// *kept* as an object instead (see KEEP_MS).
+// *kept* as an object instead (see KEEP_AS_OBJECT_MS).
 //
 // A compact list differs from a real one in three ways:
 //
 // - Times are whole milliseconds.
 // - Code that holds on to a `Member` beyond a step sees a stale copy, unless the member is kept.
 //   This affects queued announcements, probe-timeouts.ts and self-check.ts.
-// - We lose `directSince` and most of a suspicion's evidence. Only users and the quorum layer read
-//   those.
+// - We lose `Member.directSince` and most of the evidence for a suspicion. Only users and the
+//   quorum layer read those.
 
 import { assert } from '../../../src/base/pure/assert.ts';
 import { asMonotonic, COUNTER_TICK_MS, LONG_AGO } from '../../../src/base/pure/monotonic.ts';
@@ -29,7 +29,8 @@ const [FLAGS, COUNTER, SENT_AT, BEGAN_AT, CALIBRATED_AT, DIRECT_AT, SUSPECT_SINC
 const ROW_LENGTH = 7;
 
 // The layout of the FLAGS column. Bits 0 to 8 are the flags below, and bits 9 to 15 count missed
-// probes. The rest say which edition of the member's values we have (roster.ts).
+// probes. The rest hold the *edition* of the member's values, such as tags: an index into the
+// versions that the roster stores.
 const IS_LISTED = 1;
 const IS_DIRECT = 2;
 const HAS_ROUND_TRIPS = 4;
@@ -45,9 +46,10 @@ const MISSES_MAX = 127;
 const EDITION_SHIFT = 16;
 
 /**
- * How long we keep a member as an object after it fits into a row again. The failure detector
- * (vouches.ts) compares members by reference, so the object must outlive the detector's records of
- * it. This is long enough for the profile `lan`.
+ * How long we still keep a member as an object once it would fit into a row again. Unpacking a row
+ * creates a new object, but the failure detector (vouches.ts) compares members by reference. So the
+ * old object must outlive the detector's records of it. This is long enough for the timing profile
+ * `lan`.
  */
 const KEEP_MS = 5000;
 const NO_DOUBTERS: readonly string[] = [];
@@ -116,7 +118,8 @@ export class PackedMembers {
 
   /**
    * Ends a step by taking back the members that we have lent out. Once a second, it also forgets
-   * removed members, and packs the kept ones whose time is up.
+   * the removed members that aren't queued for a probe, and packs the kept members whose time is
+   * up.
    */
   pack(nowMs: number): void {
     this.#nowMs = nowMs;
@@ -220,7 +223,8 @@ export class PackedMembers {
   }
 
   /**
-   * Takes over the shared array `roster.lent`. Its previous user must first put its members back.
+   * Takes over the array `roster.lent`, which all lists share. We first make the list that used it
+   * last take back its lent members.
    */
   #becomeLender(): void {
     if (this.roster.lender === this) return;

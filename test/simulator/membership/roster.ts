@@ -21,9 +21,9 @@ interface Process extends Identity {
 const SLOT_COUNT = 2 ** 16;
 
 export class Roster {
-  /** The most processes that a run may create, including the initial ones. */
+  /** The maximum number of processes in a run, including the initial ones. */
   readonly capacity: number;
-  /** The processes that exist from the start, each with its counter as of time 0. */
+  /** The processes that exist from the start, each with its heartbeat counter as of time 0. */
   readonly initial: readonly Member[];
   readonly processes: Process[] = [];
   readonly byName = new Map<string, number[]>();
@@ -39,7 +39,7 @@ export class Roster {
   // A hash table with linear probing, from `shortKeyOf(incarnation)` to the process's number plus
   // one. Zero marks an empty slot. A `Map` would be slow, because the keys exceed 32 bits.
   readonly #slots = new Uint16Array(SLOT_COUNT);
-  /** The short key of each process, by number. */
+  /** The `shortKeyOf` of each process's incarnation (the hash that identifies it), by number. */
   readonly #keys: Float64Array;
 
   constructor(initial: readonly Member[], laterCount: number) {

@@ -45,7 +45,8 @@ export const bootstrap: Scene = {
         otherSide: range(wiped.length, sim.nodes),
       });
     }
-    // If all the seeds are wiped and can't reach the old cluster, they bootstrap a new one.
+    // If all the seeds (the hosts that everybody is told to join) are wiped and can't reach the old
+    // cluster, they create a new one.
     if (outage === 'cut' && wiped.length === seeds.length) {
       world.brokenAssumption = 'one-key-one-cluster';
     }
@@ -267,18 +268,19 @@ export const failoverDelayClusters: Scene = {
     switchOff(sim, 45_000, returnAtMs, sim.host(recoveredHost));
     sim.injectFault(70_000, 70_000, { kind: 'failover-delay', host: 1, ms: 40_000, forMs: null });
     // Isolates a host four seconds after the recovered host starts. That is just before the
-    // recovered cluster has a majority again, which takes T_fail (4.5 s).
+    // recovered cluster has a majority again, which takes 4.5 s (T_fail in RULES.md).
     const isolate = (host: number): void =>
       sim.injectFault(returnAtMs + 4000, sim.untilMs, {
         kind: 'partition',
         side: [host],
         otherSide: range(0, 4).filter((other) => other !== host),
       });
-    // The run's seed picks whom to isolate. Hosts 1 and 2 are the old cluster's remaining voters.
+    // The run's random seed picks whom to isolate. Hosts 1 and 2 are the old cluster's remaining
+    // voters.
     //
-    // - The member alone.
-    // - The member and one voter. The other voter is no majority by itself.
-    // - Both voters. The member then hears only the recovered host.
+    // - Only `member`, which has no vote.
+    // - `member` and one voter. The other voter is no majority by itself.
+    // - Both voters. `member` then hears only the recovered host.
     const isolatedHosts = [[member], [member, 2], [1, 2]][sim.seed % 3]!;
     for (const host of isolatedHosts) isolate(host);
     sim.expect(
@@ -360,8 +362,8 @@ function switchOff(sim: Simulation, fromMs: number, untilMs: number, host: Host)
 }
 
 /**
- * Runs `recover` on the host at `atMs`, naming the voters that it can't reach as lost. The scene
- * fails if the agent refuses.
+ * Runs `recover` on the host at `atMs`, unless the host is quorate or down. The command names the
+ * voters that the host can't reach as lost. The scene fails if the agent refuses.
  */
 function runRecover(sim: Simulation, atMs: number, host: Host): void {
   sim.at(atMs, () => {

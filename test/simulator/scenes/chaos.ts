@@ -20,7 +20,8 @@ export const chaos: Scene = {
   nodesMin: 2,
   untilMs: 70_000,
   play(sim) {
-    // Every host is a seed, so one that loses its disk can find the cluster through any other.
+    // Every host is told to join all the others, so a host that loses its disk can find the cluster
+    // through any of them.
     sim.addHosts((index) => ({ isFounder: index === 0 }));
     sim.startHosts(1000 * sim.random.unit());
     sim.expectAllJoined(JOINED_BY_MS - 1);

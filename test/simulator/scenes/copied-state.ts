@@ -153,8 +153,8 @@ export const pausedOriginal: Scene = {
     const copy = startClusterWithSpare(sim, 'copy');
     const original = sim.host(2);
     const resumeMs = 27_000;
-    // Once it resumes, the original reaches only n2, and may not vote until n2 has heard it for
-    // T_fail (4.5 s, R6). We heal the partition before then.
+    // Once it resumes, the original reaches only n2. With so few voters to vouch for it, it may not
+    // vote until n2 has heard it for 4.5 s (R6). We heal the partition before then.
     const healMs = resumeMs + 3000;
     sim.injectFault(10_000, resumeMs, { kind: 'pause', host: original.index });
     sim.injectFault(10_000, healMs, { kind: 'partition', side: [0, COPY_HOST], otherSide: [1, 2] });
@@ -235,7 +235,7 @@ export const onlyVoterRestored: Scene = {
       });
     });
     // Block TCP for a while, so that the voter has something to propose before it can fetch the
-    // newer state. It must hold back.
+    // newer state. It must not propose yet, or it would decide a version a second time.
     sim.injectFault(20_000, 23_000, { kind: 'tcp-blocked', side: [0], otherSide: [1] });
     sim.at(21_000, () => voter.start());
     sim.expectRecovery(23_000, RECOVERY_TIMEOUT_MS);
@@ -275,7 +275,7 @@ export const failoverDelayCopy: Scene = {
         disconnect(12_000, sim.untilMs, member, n3, copy);
         disconnect(40_000, sim.untilMs, member, n1, n2);
       },
-      // The original returns to a voter that missed one of the copy's decisions.
+      // The original comes back, and reaches only a voter that missed one of the copy's decisions.
       () => {
         disconnect(12_000, 26_000, n1, n2, n3, member, copy);
         disconnect(24_000, sim.untilMs, n3, n2, member, copy);

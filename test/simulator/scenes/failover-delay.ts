@@ -13,8 +13,8 @@ const CHANGE_GAP_MS_MAX = 8000;
 
 /**
  * Returns a variant of the scene in which operators keep changing the failover delay at random.
- * Every invariant still applies. The scene's own expectations are ignored, except for its final
- * recovery or convergence.
+ * Every invariant still applies. The scene's own expectations are ignored, except that the cluster
+ * must still recover, or its member lists agree, after the last fault.
  */
 export function withRandomFailoverDelay(scene: Scene): Scene {
   return {
@@ -22,8 +22,8 @@ export function withRandomFailoverDelay(scene: Scene): Scene {
     name: `${scene.name}+failover-delay`,
     play(sim) {
       const { world, untilMs } = sim;
-      // Don't change the label `patience`. It seeds the random numbers, and ../mutants.ts relies on
-      // particular runs.
+      // The label `patience` seeds the random numbers. Changing it would change every run, and
+      // ../mutants.ts relies on particular runs to expose its bugs.
       const random = world.randomFor('patience');
       // Draw the longest delay of this run, skipping the two zeros.
       const longestMs = FAILOVER_DELAYS_MS[2 + random.below(3)]!;
@@ -87,15 +87,17 @@ export const failoverDelayWorstCase: Scene = {
         cutOff();
         setFailoverDelay(sim, 20_000, 0);
       },
-      // The slow host hears of the withdrawal, and stops its commands. From 12 s on, only its
-      // gossip gets through. So when the voters learn that it knows, its last heartbeat is already
-      // old.
+      // From 12 s on, the slow host's requests to renew its lease are lost, but its gossip gets
+      // through. At 20 s the delay is withdrawn, so the host loses its lease, and its gossip tells
+      // the voters that it knows. They have had no request for 8 s by then, but must still give the
+      // host time to stop its commands.
       () => {
         const onlyGossip: LinkFault = { from: [SLOW_HOST], to: VOTERS, loss: 1, spares: 'gossip' };
         sim.at(FAULT_AT_MS, () => world.links.addFault(onlyGossip));
         setFailoverDelay(sim, 20_000, 0);
-        // Keep the leader busy with lock requests. An idle leader checks only once a second, so the
-        // slow host's commands would end before it could declare the host failed too early.
+        // Keep the leader busy with lock requests, so that it often looks for something to propose.
+        // An idle leader looks only once a second. That would give the commands time to stop, and
+        // hide a bug that declares the host failed too early.
         for (let atMs = 20_100; atMs < 21_000; atMs += 100) {
           sim.at(atMs, () => sim.host(0).requestLock({ lock: `busy-${atMs}` }));
         }
@@ -108,14 +110,15 @@ export const failoverDelayWorstCase: Scene = {
           sim.at(world.nowMs + random.between(0, 1200), () => sim.host(SLOW_HOST).pause()),
         );
       },
-      // The slow host hears about the delay, but the voters never find out that it did.
+      // The slow host hears that the delay was set, but the voters never find out that it did.
       () =>
         sim.injectFault(DELAY_SET_AT_MS, sim.untilMs, {
           kind: 'one-way',
           from: [SLOW_HOST],
           to: VOTERS,
         }),
-      // A voter is paused, and has to vote again afterward.
+      // A voter is paused from 12 s to 20 s. It must be acknowledging leases again before the slow
+      // host is cut off at 30 s.
       () => {
         sim.injectFault(FAULT_AT_MS, 20_000, { kind: 'pause', host: 1 });
         sim.injectFault(30_000, sim.untilMs, {

@@ -15,11 +15,11 @@ import { nameOf, range, type Simulation } from './simulation.ts';
 
 const HEALED_AT_MS = 45_000;
 /**
- * No fault is triggered after this time, so that even the last one can go on until a founder gives
- * up waiting for the others.
+ * No fault is triggered after this time. That leaves even the last fault enough time, before
+ * HEALED_AT_MS, to make a founder give up waiting for the others.
  */
 const LAST_FAULT_AT_MS = 30_000;
-/** The most faults that the founders' disk writes may trigger in one run. */
+/** The maximum number of faults that the founders' disk writes may trigger in one run. */
 const FAULTS_MAX = 6;
 /** A DNS name that resolves to the addresses of all the seeds. */
 const ALL_SEEDS_NAME = 'seeds.sim:7946';
@@ -35,7 +35,7 @@ export const firstStart: Scene = {
   play(sim) {
     // Pick the hosts of one site, which a partition may separate from the rest. Hosts only meet
     // through a seed, so two clusters are most likely to form if both sides have seeds. The seeds
-    // are the first hosts, so we usually pick every second host.
+    // have the lowest indices, so we usually pick every second host, which splits them up.
     const allHosts = range(0, sim.nodes);
     const site = sim.random.chance(0.7)
       ? allHosts.filter((index) => index % 2 === 1)
@@ -106,7 +106,8 @@ function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[
   world.maxVoters = pick(3, 3, 5, 7);
   const seeds = range(0, Math.min(nodes, pick(1, 2, 3, 3, 3, 5, 5, nodes)));
   // How the seeds appear in DNS: one name each, one name for all, names that resolve only once
-  // their host has started, or names for addresses that the seeds don't advertise.
+  // their host has started, or names for second addresses, which reach the seeds but aren't the
+  // ones that they advertise.
   const seedForm = pick('names', 'one name', 'names of running hosts', 'second addresses');
   const nonVoter = nodes > 3 && seeds.length > 1 && random.chance(0.2) ? seeds.at(-1) : undefined;
   const names = seeds.map((index) => `seed-${index + 1}.sim:7946`);
@@ -141,12 +142,17 @@ function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[
 
   const possibleVoters = range(0, nodes).filter((index) => index !== nonVoter);
   const votingSeeds = seeds.filter((index) => index !== nonVoter);
-  // A cluster needs three founders and more than half of the voting seeds (R11).
+  // A cluster needs three founders and more than half of the voting seeds (R11). So no host is
+  // expendable if only three can vote, and no seed is expendable if fewer than three seeds can
+  // vote.
   if (possibleVoters.length === 3) return [];
   return possibleVoters.filter((index) => votingSeeds.length >= 3 || !seeds.includes(index));
 }
 
-/** Calls `callback` after each disk write that changes the result of `progressOf` for a voter. */
+/**
+ * Calls `callback` after each disk write in which the host, as a founder, takes a step toward a new
+ * cluster.
+ */
 function watchProgress(host: Host, callback: () => void): void {
   let lastProgress = '';
   host.disk.onWrite = (phase) => {
@@ -232,9 +238,9 @@ class FirstStartFaults {
   }
 
   /**
-   * Isolates the host for long enough to time out on the other founders. Usually it then reconnects
-   * only to some hosts, by TCP only, and with a slow disk. That makes it catch up through a
-   * snapshot of the cluster state.
+   * Isolates the host for so long that its wait for the other founders times out. Usually it then
+   * reconnects only to some hosts, by TCP only, and with a slow disk. That makes it catch up
+   * through a snapshot of the cluster state.
    */
   #isolate(host: number): void {
     const sim = this.#sim;

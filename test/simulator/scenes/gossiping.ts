@@ -1,6 +1,7 @@
 // Scenes whose outcome depends on gossip alone. They check what non-voters know about each other,
 // and how their *values*, such as tags, spread. Only gossip carries this information: non-voters
-// send their lease heartbeats only to the voters, and the cluster state contains no values.
+// renew their leases only with the voters, and the state that the voters agree on contains no
+// values.
 
 import { seedOf } from '../world/world.ts';
 import type { Scene } from './scene.ts';
@@ -11,10 +12,10 @@ const HOST_COUNT = 7;
 const NON_VOTERS = range(VOTER_COUNT, HOST_COUNT);
 
 /**
- * Makes the last host set a value while it is briefly cut off. The change's only announcement is
- * lost, so a later round of gossip has to spread it.
+ * Makes the last host set a value while it is briefly cut off. The host announces the change only
+ * once, and that packet is lost, so a later round of gossip has to spread the value.
  *
- * Requires that every non-voter gets the value, and that none is suspected after 30 s.
+ * Requires that every non-voter gets the value, and that no non-voter is suspected from 30 s on.
  */
 function setValueWhileCutOff(sim: Simulation): void {
   const owner = HOST_COUNT - 1;
@@ -65,8 +66,8 @@ export const gossipWithoutMajority: Scene = {
 };
 
 /**
- * The number of hosts in the large scenes: too many to fit into one gossip digest, or to probe one
- * by one.
+ * The number of hosts in the large scenes: too many for all their heartbeat counters to fit into
+ * one gossip packet, or to probe one by one.
  */
 const FLEET_SIZE = 80;
 

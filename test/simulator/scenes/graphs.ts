@@ -10,7 +10,8 @@ import { range } from './simulation.ts';
 const LINKS_FAIL_AT_MS = 2000;
 /**
  * How long the majority has to become quorate after the links fail. In this time, a voter can lose
- * its lease, fence itself, wait until it may vote again (R6), and send a few relayed heartbeats.
+ * its lease, fence itself, wait until it may vote again (R6), and ask for a lease a few times
+ * through a relay.
  */
 const SETTLE_WITHIN_MS = 11_000;
 /** How long the majority then has to stay quorate. */
@@ -67,7 +68,10 @@ function connectedSets(nodes: number, hasLink: (from: number, to: number) => boo
   return sets.sort((a, b) => b.length - a.length);
 }
 
-/** Returns the `members` that `from` reaches in at most HOPS_MAX hops, including itself. */
+/**
+ * Returns those of the `members` that `from` reaches in at most HOPS_MAX hops, including `from`
+ * itself.
+ */
 function reachableFrom(
   from: number,
   members: readonly number[],

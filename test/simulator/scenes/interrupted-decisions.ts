@@ -3,7 +3,8 @@
 // moment, they poll the voters' disks with `sim.when`.
 //
 // A scene that needs something to decide requests a lock or a new encryption key (`use-key`). Or it
-// silences a host, so that the voters end its *session*, which declares it failed (R2).
+// silences a host, so that the voters end the host's *session*, its right to run workloads. Ending
+// a silent host's session declares the host failed (R2).
 //
 // A *muted* host can receive but not send, and a *deaf* host can send but not receive. Host 0 is
 // n1, host 1 is n2, and so on.
@@ -34,12 +35,14 @@ export const offeredTwice: Scene = {
   untilMs: 50_000,
   play(sim) {
     // How long we mute the proposer after its first ballot wins phase 1. That ballot times out
-    // after three base intervals, and the second one must get through. Any sooner, and another
-    // voter could learn of the request and propose the change itself.
+    // after three times `baseIntervalMs`, and we unmute just afterward, so that the second ballot
+    // gets through. If we unmuted sooner, another voter could learn of the request and propose the
+    // change itself.
     const mutedForMs = 3.1 * sim.world.timings.baseIntervalMs;
     sim.startExistingCluster(5);
     sim.at(BEGIN_AT_MS, () => {
-      // The leader would skip phase 1, so we pick the next voter in line, which has the lowest id.
+      // The leader would skip phase 1, so we pick the voter whose turn to propose comes next: the
+      // one with the lowest id.
       const [proposer] = sim
         .hostsExcept(sim.leader)
         .map((index) => sim.host(index))
@@ -54,8 +57,8 @@ export const offeredTwice: Scene = {
         others.filter((index) => sim.promisedBy(index)?.id === proposer.identity.id).length >= 2;
 
       // Slow the proposer's disk, so that in the second ballot its own promise arrives too late to
-      // count. That promise reports the first change as accepted, which would force the proposer to
-      // repeat it.
+      // count. That promise reports the first change as accepted, so Paxos would make the proposer
+      // offer that change again instead of the second one.
       proposer.disk.interceptWrite = (makeDurable, report) => {
         sim.at(sim.world.nowMs + SLOW_WRITE_MS, () => {
           makeDurable();
@@ -63,8 +66,9 @@ export const offeredTwice: Scene = {
         });
         return true;
       };
-      // The proposer resends its request every 500 ms, and its prepare message every 125 ms. So
-      // after 700 ms of silence, the other voters get the prepare first.
+      // The other voters must get the prepare message before they learn of the request, or they
+      // could propose the change themselves. The proposer resends the prepare every 125 ms, and the
+      // request only every 500 ms. So after 700 ms of silence, the prepare arrives first.
       mute(700);
       sim.at(BEGIN_AT_MS + 1, () => useKey(1));
       sim.when(BEGIN_AT_MS + 1, isPromised, () => {
@@ -160,7 +164,8 @@ export const changingEars: Scene = {
     sim.startExistingCluster(3);
     sim.at(BEGIN_AT_MS, () => {
       const unmuteTowardN1 = muteToward(0);
-      // Once n3 has been silent to n1 for over T_fail (4.5 s), mute it toward n2 too.
+      // Once n1 hasn't heard n3 for over 4.5 s, n1 is willing to end n3's session (R2). Then mute
+      // n3 toward n2 too.
       const fromMs = BEGIN_AT_MS + 4700 + sim.random.between(0, 1000);
       sim.at(fromMs, () => {
         const unmuteTowardN2 = muteToward(1);
@@ -196,7 +201,8 @@ export const endingAndDeaf: Scene = {
     });
 
     // Cuts the member off while the voters are opening its session. The member never learns of that
-    // session, so it can't report it as over. The voters have to time it out.
+    // session, so it can't report the session as over. The voters have to wait, and then end the
+    // session because the member is silent.
     const cutOffMember = (): void => {
       sim.beginFault({ kind: 'one-way', from: voters, to: [member] });
       const unmute = sim.beginFault({ kind: 'one-way', from: [member], to: voters });
@@ -207,7 +213,7 @@ export const endingAndDeaf: Scene = {
     };
 
     // Lets only the proposer accept the end of the session. The other voter hears the member again
-    // before it is asked to accept.
+    // before the proposer's accept message gets through.
     const acceptOnProposerOnly = (unmute: () => void): void => {
       const { nowMs } = sim.world;
       const proposer = sim.promisedBy(0)?.id === sim.host(0).identity.id ? 0 : 1;

@@ -27,8 +27,8 @@ export const longPartition: Scene = {
       otherSide: minority,
     });
     sim.expectMemberState(PARTITION_AT_MS + sim.verdictMs, majority, minority, 'failed');
-    // The minority can't declare anybody failed, and only suspects the others. We allow it more
-    // time, because it has to lose its lease first.
+    // The minority can't declare anybody failed, and only suspects the others. We allow the
+    // minority more time, because its hosts have to lose their leases first.
     sim.expectMemberState(PARTITION_AT_MS + 2 * sim.verdictMs, minority, majority, 'suspect');
     sim.expectConvergence(healMs);
   },
@@ -44,7 +44,8 @@ export const calmLoss: Scene = {
   story:
     '3 to 15 hosts, depending on the seed, lose 20% of their packets for a day; nobody is ' +
     'fenced (L4) or declared failed, and no voter is replaced',
-  // Seed 1 gives NODES_MIN hosts, seed 2 one more, and so on, wrapping around after NODES_MAX.
+  // Random seed 1 gives HOST_COUNT_MIN hosts, seed 2 one more, and so on, wrapping around after
+  // HOST_COUNT_MAX.
   nodes: (seed) => NODES_MIN + ((seed + NODES_MAX - NODES_MIN) % (NODES_MAX - NODES_MIN + 1)),
   nodesMin: NODES_MIN,
   untilMs: 24 * HOUR_MS,

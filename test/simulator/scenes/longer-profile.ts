@@ -12,7 +12,7 @@ const CHANGE_AT_MS = 11_000;
 const HEALED_AT_MS = 36_000;
 /**
  * A `wan` lease is three times as long as a `lan` lease, so we allow three times as long for
- * recovery as `random-faults` does.
+ * recovery as the scene `random-faults` does.
  */
 const RECOVERY_TIMEOUT_MS = 42_000;
 
@@ -35,8 +35,9 @@ export const longerProfile: Scene = {
     }
 
     const operator = random.below(nodes);
-    // Sometimes add a voter along with the new profile, so that one decision may contain both. We
-    // remove that voter first, and leave the required gap between two changes of the voters (R7).
+    // Sometimes add a voter along with the new profile, so that one decision may contain both. To
+    // have a host to add, we first take away one host's vote. We do so early enough to leave the
+    // required gap between two changes of the voters (R7).
     if (random.chance(0.5)) {
       const voter = nameOf(random.below(3));
       sim.command(CHANGE_AT_MS - PROFILES.lan.reconfigDelayMs - 500, operator, {
