@@ -25,14 +25,14 @@ import { nameOf, range, type Simulation } from './simulation.ts';
 const VARIANTS = ['both-young', 'one-young', 'established', 'namesakes', 'other-name'] as const;
 type Variant = (typeof VARIANTS)[number];
 
-/** The first this many hosts of each cluster are its voters. */
+/** The number of voters in each cluster. They are the cluster's first hosts. */
 const VOTER_COUNT = 3;
 const ADDRESS_REUSED_AT_MS = 5000;
 const MEET_AT_MS = 12_000;
 /**
- * When the clusters meet if they switch to the `wan` profile. Agents only try a dead member's
- * address after most of T_fail, which is longer with `wan`. If the partition ended sooner, the
- * deadline of ../checkers/one-cluster.ts could pass while they are still waiting.
+ * When the clusters meet if they switch to the slower `wan` timing profile. Agents only try a dead
+ * member's address after most of the failure timeout, which is longer with `wan`. If the partition
+ * ended sooner, ../checkers/one-cluster.ts could fail the run while the agents are still waiting.
  */
 const MEET_WAN_AT_MS = ADDRESS_REUSED_AT_MS + PROFILES.wan.failMs + 2000;
 const HEALED_AT_MS = 33_000;
@@ -116,8 +116,8 @@ function createClusters(
   for (const cluster of [firstCluster, secondCluster]) {
     const hosts = cluster.map((index) => sim.host(index));
     // With a failover delay, agents wait longer before they try a dead member's address, so the
-    // clusters could meet too late for the checker. Seeds are tried every two seconds, so we add
-    // the host that may die (the first non-voter) as a seed.
+    // clusters could meet too late for ../checkers/one-cluster.ts. But agents try their join
+    // addresses (`seeds`) every two seconds, so we add the address of the host that may die.
     for (const host of sim.world.randomFailoverDelayMs > 0 ? hosts : []) {
       host.launch = { ...host.launch, seeds: [...host.launch.seeds, hosts[VOTER_COUNT]!.address] };
     }
@@ -134,9 +134,9 @@ function createClusters(
 }
 
 /**
- * Has each of these hosts switch its cluster to the `wan` profile. Both clusters must switch. An
- * agent uses its own profile to wait for the other cluster's work to stop, so with a shorter
- * profile, it might start that work too early.
+ * Has each of these hosts switch its cluster to the `wan` profile. Both clusters must switch,
+ * because an agent goes by its own profile when it waits for the other cluster's work to stop. If
+ * only cluster A had the longer timings, cluster B could start a service that A still runs.
  */
 function switchToWan(sim: Simulation, hosts: readonly number[]): void {
   for (const host of hosts) {

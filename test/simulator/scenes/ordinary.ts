@@ -17,11 +17,11 @@ const FAULTS_FROM_MS = 4000;
 /** The length of the final period without faults. */
 const CALM_MS = 22_000;
 const RECOVERY_TIMEOUT_MS = 20_000;
-/** How long a shutdown waits for the agent before it kills it. */
+/** How long an agent gets to stop cleanly before we kill it. */
 const SHUTDOWN_TIMEOUT_MS = 1500;
 /**
- * The most hosts that may lose their disks in one run. Three hosts with empty disks could create a
- * second cluster (assumption 3).
+ * The maximum number of lost disks in one run. Three hosts with empty disks could create a second
+ * cluster (assumption 3).
  */
 const NEW_DISKS_MAX = 2;
 
@@ -109,8 +109,9 @@ class RandomEvents {
   }
 
   /**
-   * Has an operator stop or start the unused lock `db`, which writes to the cluster state.
-   * ../checkers/answers.ts compares the agent's answer with what the cluster really decided (I12).
+   * Has an operator stop or start the unused lock `db`, which writes a small value (an *entry*) to
+   * the cluster state. ../checkers/answers.ts compares the agent's answer with what the cluster
+   * really decided (I12).
    */
   scheduleEntryWrite(atMs: number): void {
     const { random, nodes } = this.#sim;
@@ -134,8 +135,8 @@ class RandomEvents {
     for (const host of hosts) {
       const restartAtMs = this.#drawEndMs(crashAtMs);
       if (outage !== 'crash') this.#sim.injectFault(atMs, restartAtMs, { kind: outage, host });
-      // Every outage includes a crash. It kills an agent that is slow to stop, and it may change
-      // the host's address or name.
+      // Add a `crash` fault to every kind of outage. The crash kills an agent that is slow to stop,
+      // and is the only fault that can change the host's address or name.
       this.#sim.injectFault(crashAtMs, restartAtMs, {
         kind: 'crash',
         host,
@@ -200,8 +201,8 @@ class RandomEvents {
   }
 
   /**
-   * Returns a random end time for a fault. Most faults are over within T_fail, but some last
-   * several times as long.
+   * Returns a random end time for a fault. Most faults end before the voters would declare a host
+   * failed, but some last several times as long.
    */
   #drawEndMs(startMs: number): number {
     return Math.min(this.#healedMs, startMs + 100 + 16_000 * this.#sim.random.unit() ** 3);

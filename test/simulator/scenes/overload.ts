@@ -12,8 +12,8 @@ const FAULTS_FROM_MS = 6000;
 const HEALED_AT_MS = 16_000;
 const RECOVERY_TIMEOUT_MS = 15_000;
 /**
- * A voter's CPU use without faults. Each run draws a value from this range. L6 only promises a
- * recovery up to a third.
+ * The share of a voter's CPU that is busy without faults. Each run draws a value from this range.
+ * L6 only promises a recovery if the share is at most a third.
  */
 const CALM_LOAD = { min: 0.1, max: 1 / 3 };
 /** About how many small datagrams fit into a socket's receive buffer (../world/event-loop.ts). */

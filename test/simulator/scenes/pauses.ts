@@ -1,6 +1,6 @@
-// Scenes in which hosts go quiet without dying. A *muted* host keeps running, but its packets are
-// lost. On a *paused* host, the agent is frozen as by SIGSTOP, while its workloads keep running. On
-// a *suspended* host, the whole machine sleeps.
+// Scenes in which hosts go quiet without dying. A *muted* host keeps running, but the packets that
+// it sends are lost. On a *paused* host, the agent is frozen as by SIGSTOP, while its workloads
+// keep running. On a *suspended* host, the whole machine sleeps.
 
 import type { Scene } from './scene.ts';
 import { range, type Simulation } from './simulation.ts';
@@ -11,8 +11,8 @@ const RECOVERY_TIMEOUT_MS = 12_000;
 const MINUTE_MS = 60_000;
 
 /**
- * Returns how soon a cut-off host must be fenced (L3 in quorum/RULES.md). That is T_lease + T_lag
- * on a clock that is 1% slow, plus a small margin.
+ * Returns how soon a cut-off host must be fenced (L3 in quorum/RULES.md). We allow for the lease
+ * (T_lease), a late wakeup (T_lag), a clock that is 1% slow, and a small margin.
  */
 function fencedWithinMs(sim: Simulation): number {
   const { leaseMs, lagMs } = sim.world.timings;

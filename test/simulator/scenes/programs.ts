@@ -2,9 +2,10 @@
 // quorum/RULES.md). A *burst* is a computation that blocks a program's event loop. A *guard* is a
 // process that kills a program whose work outlasts its lease (`overrun: 'kill'`).
 //
-// The checkers verify that no two programs work under one lock at once. That assumes that work can
-// be stopped in time (assumption 1). A program without a guard may block for too long for that. It
-// then only has to learn of a lost lock before its callback continues.
+// The checkers verify that no two programs work under one lock at once, provided that work can be
+// stopped in time (assumption 1). A program without a guard breaks that assumption if it blocks for
+// too long. We then only require that the program learns of a lost lock before its callback
+// continues.
 
 import { drawFaults } from '../world/faults.ts';
 import type { Host } from '../world/host.ts';

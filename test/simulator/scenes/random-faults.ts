@@ -7,7 +7,7 @@ import type { Scene } from './scene.ts';
 import { nameOf, range } from './simulation.ts';
 
 const FAULTS_FROM_MS = 2000;
-/** The length of the final period without faults, in which the members have to converge. */
+/** The length of the final period without faults, in which the member lists must converge. */
 const CALM_MS = 16_000;
 const RECOVERY_TIMEOUT_MS = 14_000;
 

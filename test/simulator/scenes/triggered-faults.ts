@@ -32,7 +32,7 @@ export const unknownSession: Scene = {
 
     const deafen = (): void => {
       const endDeafness = sim.beginFault({ kind: 'one-way', from: voters, to: [host] });
-      // Within 200 ms, the host has asked for a session.
+      // Give the host 200 ms to ask for a session before we hold back its packets.
       sim.at(world.nowMs + 200, () => holdPackets(endDeafness));
     };
 
@@ -51,8 +51,8 @@ export const unknownSession: Scene = {
           disk.durable.acceptor.version > (process?.node.clusterState?.version ?? 0)
         );
       };
-      // A Paxos decision is under way once a majority has promised. If none begins in time, we go
-      // on anyway.
+      // Once a majority has promised, the proposal is about to be sent, so we interrupt then. If no
+      // majority promises in time, we go on anyway.
       const shouldInterrupt = (): boolean =>
         2 * voters.filter(hasPromised).length > voters.length || world.nowMs > failAtMs + 1500;
       sim.at(failAtMs - 1000, () =>
@@ -95,7 +95,7 @@ export const unknownSession: Scene = {
     sim.at(RESTART_AT_MS, () =>
       asSoonAs(
         () => sim.host(host).startCount === 2,
-        // The host asks for a session a few milliseconds after it starts.
+        // The host asks for a session a few milliseconds after it starts, so deafen it around then.
         () => sim.at(world.nowMs + random.between(0, 30), deafen),
       ),
     );

@@ -1,6 +1,6 @@
 // Scenes in which the voters change, often at a bad time (R7 in quorum/RULES.md). Each change adds
-// or removes one voter, and begins a new *epoch*. Some scenes need no operator: three voters grow
-// to five by themselves if two more hosts may vote.
+// or removes one voter. An *epoch* is the period between two changes. Some scenes need no operator:
+// three voters grow to five by themselves if two more hosts may vote.
 
 import type { Scene } from './scene.ts';
 import { nameOf } from './simulation.ts';
@@ -19,8 +19,8 @@ export const votersInAHurry: Scene = {
         sim.command(atMs, 0, { kind: 'voters', add: name });
       }
     }
-    // Begin the partition around the second change, which must wait T_reconfig (4.5 s) after the
-    // first.
+    // Two changes of the voters must be at least 4.5 s apart (T_reconfig). Begin the partition
+    // around the time of the second change.
     sim.injectFault(9800, 24_000, { kind: 'partition', side: [0, 1], otherSide: [2, 3, 4] });
     sim.injectFault(16_000, 18_000, { kind: 'power-loss', host: 1 });
     sim.expectRecovery(24_000, 30_000, 55_000);

@@ -45,8 +45,8 @@ export class EncryptedCluster extends SimulatedCluster {
   readonly #keyrings = new Map<Address, Keyring>();
 
   /**
-   * Switches these agents to a new key, and has the first one ask its cluster to use that key. They
-   * still accept the original shared key.
+   * Switches these agents to a new key, and has `agents[0]` ask its cluster to use that key. The
+   * agents still accept the original shared key.
    */
   rotateKey(agents: readonly SimulatedAgent[]): void {
     const key = Key.generate();
@@ -55,7 +55,10 @@ export class EncryptedCluster extends SimulatedCluster {
     agents[0]!.command({ kind: 'use-key', keyId: key.id });
   }
 
-  /** Gives these agents' addresses a key that no other host has, and returns its id. */
+  /**
+   * Gives these agents a new key in place of their old keys, and returns the new key's id. No other
+   * host has that key.
+   */
   replaceKey(agents: readonly SimulatedAgent[]): number {
     const key = Key.generate();
     for (const { address } of agents) this.#keyrings.set(address, Keyring.of(key, 0));
@@ -94,8 +97,8 @@ export class EncryptedCluster extends SimulatedCluster {
   }
 
   /**
-   * Returns a wrapper of `inner` that adds what it sends to `packets`. `wrapReceiver` can intercept
-   * what it receives.
+   * Returns a wrapper of `inner` that captures outgoing packets in `packets`. `wrapReceiver` can
+   * intercept incoming packets.
    */
   #withCapture(
     inner: Transport,
@@ -152,8 +155,8 @@ export class EncryptedCluster extends SimulatedCluster {
 }
 
 /**
- * Has three new hosts create a cluster, and then starts two more. Those join once the test lets
- * time pass. All packets are captured.
+ * Has three new hosts create a cluster, and then starts two more hosts, which join once the test
+ * lets time pass. All packets are captured.
  */
 export function recordedBootstrap(hasVoterRole: (ordinal: number) => boolean = () => true) {
   const cluster = new EncryptedCluster();

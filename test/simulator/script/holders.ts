@@ -18,7 +18,9 @@ export function holds(lock: string): (agent: SimulatedAgent) => boolean {
   return (agent) => quorate(agent) && agent.held().some((held) => held.lock === lock);
 }
 
-/** Requests a lock with one slot. Pass the same `number` to `release`. */
+/**
+ * Requests an exclusive lock. `requestNumber` identifies the request, so pass it to `release` too.
+ */
 export function request(agent: SimulatedAgent, lock: string, number = 1): void {
   agent.command({ kind: 'request-lock', number, lock, slots: 1, priority: 0 });
 }
@@ -60,8 +62,9 @@ export function watchHolders(cluster: SimulatedCluster): {
 }
 
 /**
- * Lets time pass. As in production, an agent is restarted if it exits to rejoin or after a
- * `recover`. The new agent replaces the old one in `agents`, and requests the lock `web`.
+ * Lets time pass. As in production, an agent is restarted if it exits in order to join another
+ * cluster, or after `quorate voters recover`. The new agent replaces the old one in `agents`, and
+ * requests the lock `web`.
  */
 export function passWithRestarts(
   cluster: SimulatedCluster,

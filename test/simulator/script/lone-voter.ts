@@ -56,8 +56,8 @@ export class LoneVoter {
   }
 
   /**
-   * Hands the acceptor a Paxos message. A nack reaches `answer` at once. A promise or an acceptance
-   * has to be on disk first, so the test must call `finishWrite` to get it.
+   * Hands the acceptor a Paxos message. A refusal (`Nack`) reaches `answer` at once. A promise or
+   * an acceptance has to be on disk first, so the test must call `finishWrite` to get it.
    */
   receive(
     message: Prepare | Accept,
@@ -83,7 +83,9 @@ export class LoneVoter {
     this.#beginWrite();
   }
 
-  /** Kills the process and restarts it from its disk. `disk` replaces the disk's contents first. */
+  /**
+   * Kills the process and restarts it from its disk. Pass `disk` to restart from other contents.
+   */
   crash(now: MonotonicMs = asMonotonic(0), disk = this.#disk): void {
     this.#disk = disk;
     this.#pendingWrite = null;

@@ -14,7 +14,7 @@ import {
 } from '../../../src/quorum/index.ts';
 import type { MemoryTransport } from '../../support/fakes/memory-network.ts';
 
-/** The default cluster id, which crafted packets carry too. */
+/** The default cluster id of simulated agents and crafted packets. */
 export const CLUSTER = 'c'.repeat(32) as ClusterId;
 
 export class RawPeer {
