@@ -1,5 +1,5 @@
-// Starting clusters and common queries for *scripts*, the tests that drive a cluster step by step
-// (cluster.ts).
+// Helpers that start a cluster or query its agents. They are for *scripts*, the tests that drive a
+// simulated cluster step by step (cluster.ts).
 
 import { expect } from 'vitest';
 import {
@@ -52,7 +52,10 @@ export function atRest(count: number, overrides: AgentOverrides = {}, ms = 20_00
   };
 }
 
-/** Starts one agent as a cluster of its own, has the others join it at once, and lets `ms` pass. */
+/**
+ * Starts one agent as a cluster of its own, immediately starts the others so that they join it, and
+ * lets `ms` pass.
+ */
 export function grownCluster(
   count: number,
   ms: number,

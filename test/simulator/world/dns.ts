@@ -15,8 +15,8 @@ export class SimulatedDns implements Resolver {
   readonly #addresses = new Map<string, Address[]>();
   isDown = false;
   /**
-   * Replaces the random ANSWER_MS, for step-by-step tests (script/cluster.ts). Setting it also
-   * makes us treat unknown names as literal addresses.
+   * A fixed lookup time that replaces the random ANSWER_MS, for step-by-step tests
+   * (script/cluster.ts). Setting it also makes us treat unknown names as literal addresses.
    */
   fixedAnswerMs: number | null = null;
 

@@ -1,9 +1,10 @@
-// Simulates the Unix socket between a lease holder (client.ts or program.ts) and its agent. The
-// logic at both ends is production code.
+// Simulates the Unix socket between an agent and a *client* that wants a lease: `quorate run`
+// (client.ts) or a program that uses the library (program.ts). The logic at both ends is production
+// code.
 //
-// The holder opens a *stream*, on which the agent sends messages about the lease, in order.
-// Separate requests renew the lease or report that the work has ended. Requests can overtake each
-// other, and an agent that has exited never answers.
+// The client opens a *stream*, on which the agent sends messages about the lease, in order. The
+// client sends separate requests to renew the lease or to report that the work has ended. Requests
+// can overtake each other, and an agent that has exited never answers.
 
 import type { LeaseConnection, LeaseRegistry } from '../../../src/agent/leases/registry.ts';
 import type { LeaseMessageJson } from '../../../src/api-types.ts';
@@ -19,11 +20,14 @@ import type { AgentProcess } from './process.ts';
 interface SocketOwner {
   /** The period in which a periodic job wants to run, or null for other work. */
   readonly period: Period | null;
-  /** The id of the process that does the work, or null if the work can outlive the client. */
+  /**
+   * The process id of a program, which does the work itself. Null for `quorate run`, whose command
+   * can outlive it.
+   */
   readonly process: string | null;
   /** Whether work that outlasts its lease is killed, or may continue. */
   readonly overrun: 'kill' | 'report';
-  /** Sets a timer on the owner's event loop. */
+  /** Sets a timer on the client's event loop. */
   readonly after: Host['after'];
   readonly onInput: (input: HolderInput) => void;
 }
@@ -60,7 +64,7 @@ export class LeaseSocket {
     return { ...this.#agentIdentity!, scope, sessionNumber, heldLock };
   }
 
-  /** Does what the lease holder asks of its connection: renew the lease, or reconnect. */
+  /** Does what the client asks of its connection: renew the lease, or reconnect. */
   carryOut(effect: LinkEffect): void {
     if (effect.kind === 'renew') {
       const { client, timeoutMs } = effect;
@@ -70,7 +74,8 @@ export class LeaseSocket {
     } else if (effect.kind === 'reconnect') {
       this.#reconnect();
     } else if (effect.kind === 'wait' && effect.message.type === 'revoke') {
-      // The lease was revoked before any work started, so we report the end and ask again.
+      // The lease was revoked before any work started. We tell the agent that nothing is running,
+      // and then ask for a new lease.
       this.#runInAgent((leases) => leases.recordEnd(effect.message.client));
       this.#reconnect();
     }
@@ -78,8 +83,8 @@ export class LeaseSocket {
 
   /**
    * Asks the agent to renew the lease, and calls `onResult` once, with the answer or a timeout.
-   * Both are delivered through `after`. Pass a timer that ignores a blocked event loop to get the
-   * result even then.
+   * Both are delivered by timers that we set with `after`. So a caller that blocks its event loop
+   * while it waits must pass an `after` whose timers still fire.
    */
   renew(
     clientId: string,
@@ -130,8 +135,8 @@ export class LeaseSocket {
   }
 
   /**
-   * Opens a stream to the host's agent, at most once per agent process. Retries if the agent is
-   * down.
+   * Opens a stream to the host's agent, unless we already have one to that agent process. Retries
+   * if the agent is down.
    */
   readonly #connect = (): void => {
     const { host, scope, request } = this.#deps;
@@ -141,7 +146,8 @@ export class LeaseSocket {
     this.#agent = host.process;
     const stream: { connection: LeaseConnection | null } = { connection: null };
     this.#stream = stream;
-    // Timers can fire out of order. To keep the messages in order, each timer delivers the oldest.
+    // Each message gets its own timer, and timers can fire out of order. To keep the messages in
+    // order, each timer delivers the oldest waiting message.
     const messages: LeaseMessageJson[] = [];
     const send = (message: LeaseMessageJson): void => {
       messages.push(message);
