@@ -40,8 +40,9 @@ function privateFieldsOf(object: object, session: Session): [string, unknown][] 
     return answer as Answer;
   };
   const fields: [string, unknown][] = [];
-  // The debugger deals in object ids rather than objects, so we pass the real ones in and out
-  // through a temporary global.
+  // The debugger refers to objects by id, and can't hand us the objects themselves. So we put
+  // `object` in a temporary global to learn its id, and have the debugger push the fields' values
+  // into that global.
   Reflect.set(globalThis, 'inspected', { object, fields });
   const { objectId } = post<Runtime.EvaluateReturnType>('evaluate', {
     expression: 'inspected.object',

@@ -1,7 +1,8 @@
 // The path of the repository's top folder. Import it from here, rather than computing it elsewhere.
 //
 // scripts/run.mjs bundles programs such as `npm run bench` into .cache/NAME, which changes
-// `import.meta.dirname`. The path below still works, because that folder is as deep as this one.
+// `import.meta.dirname`. The path below still works, because .cache/NAME and test/support are both
+// two levels below the top.
 
 import { join } from 'node:path';
 

@@ -16,9 +16,9 @@ import type { Child, ClientDependencies } from './client.ts';
 import { clocksOf, LeaseSocket } from './lease-socket.ts';
 
 export interface ProgramOptions {
-  /** The library's option of that name. With `kill`, the program has a guard. */
+  /** The library's `overrun` option. With `kill`, the program has a guard. */
   readonly overrun: 'report' | 'kill';
-  /** How long the callback computes in each round. With 0, it waits without blocking. */
+  /** How long the callback computes in each round. With 0, it never blocks the event loop. */
   readonly burstMs: number;
   /** The callback returns after this long. */
   readonly workMs: number;
@@ -29,14 +29,14 @@ export interface ProgramOptions {
 }
 
 /**
- * The longest that a program without a guard may block its event loop, as a share of T_stop
- * (assumption 1 in quorum/RULES.md). T_stop is the time that work gets to stop once its lease has
- * run out.
+ * The longest that a program without a guard may block its event loop, as a share of T_stop. T_stop
+ * is the time that work gets to stop once its lease has run out. A blocked callback can't check its
+ * abort signal, so the library assumes this limit (assumption 1 in quorum/RULES.md).
  */
 const BLOCK_SHARE_MAX = 0.6;
-/** The part of T_stop that is reserved for the kill, as in library/locks/held-lock.ts. */
+/** The guard kills the program this long before T_stop is up, as in library/locks/held-lock.ts. */
 const KILL_RESERVE_MS = 100;
-/** The longest pause between two attempts. */
+/** The longest pause between the end of one `Attempt` and the start of the next. */
 const RESTART_DELAY_MS_MAX = 500;
 /** The time between two rounds of a callback that doesn't compute. */
 const IDLE_ROUND_INTERVAL_MS = 100;
@@ -47,7 +47,8 @@ const IDLE_ROUND_INTERVAL_MS = 100;
 const TURNS_TO_SEND = 3;
 
 /**
- * The simulated program. Whenever an attempt ends, it starts another, as a service manager would.
+ * The simulated program. Whenever an `Attempt` to use the lock ends, the program starts another, as
+ * if a service manager had restarted it.
  */
 export class Program {
   readonly #deps: ClientDependencies;
@@ -115,15 +116,18 @@ class Attempt {
   #queuedJobs: (() => void)[] = [];
   #isBlocked = false;
   /**
-   * Whether the next round starts right after the event loop's next turn. If not, a timer starts
-   * it.
+   * Whether the callback computes in bursts, so that its next round starts right after the event
+   * loop's next turn. Otherwise a timer starts that round.
    */
   #isBetweenBursts = false;
-  /** The length of a block that `blockSoon` has postponed, or 0. */
+  /**
+   * If `blockSoon` is called while the event loop is already blocked, the new block has to wait.
+   * This is its length, or 0 if none is waiting.
+   */
   #postponedBlockMs = 0;
   /**
-   * Whether a program without a guard has broken assumption 1. This is true from the start of the
-   * overlong block until the callback's next round.
+   * Whether a program without a guard has blocked for longer than `BLOCK_SHARE_OF_STOP_MAX` allows.
+   * This is true from the start of that block until the callback's next round.
    */
   #hasBlockedTooLong = false;
   #cancelTick = (): void => {};
@@ -143,8 +147,9 @@ class Attempt {
   }
 
   /**
-   * The running callback, for the checkers. It is hidden while the program breaks assumption 1,
-   * because the library guarantees nothing then.
+   * The running callback, as the checkers see it, or null. This is also null while
+   * `#hasBlockedTooLong` is set, because the library guarantees nothing then, and an overlap with
+   * another holder wouldn't be a bug.
    */
   get child(): Child | null {
     return this.#hasBlockedTooLong ? null : (this.#work?.child ?? null);
@@ -208,7 +213,7 @@ class Attempt {
   }
 
   /**
-   * Unblocks the event loop and runs one turn: `first`, then the queued jobs, and then the
+   * Unblocks the event loop and runs one turn: `firstJob`, then the queued jobs, and then the
    * callback's next round if one is due.
    */
   #unblock(firstJob: () => void): void {
@@ -312,7 +317,10 @@ class Attempt {
     this.#setTimer(0, this.#runRound);
   }
 
-  /** Sets the guard to kill the program shortly before the work must have stopped. */
+  /**
+   * Sets the guard to kill the program shortly before the time by which the callback must have
+   * stopped.
+   */
   #updateGuard(): void {
     this.#cancelGuard();
     const killInMs = this.#holder.stopInMs(this.#now) - KILL_RESERVE_MS;

@@ -4,8 +4,9 @@ import { ESTABLISHED_MS } from '../../../src/quorum/index.ts';
 
 /**
  * Edits a stopped agent's state file so that its cluster is ten minutes old, and thus *established*
- * (R11 in quorum/RULES.md). Once the agent restarts, the other members adopt that age.
- * quorum/cluster-age.ts explains why it matters.
+ * (R11 in quorum/RULES.md). Unlike a young cluster, an established one doesn't erase itself when it
+ * meets an older cluster (quorum/cluster-age.ts). Once the agent restarts, the other members adopt
+ * the new age.
  */
 export function establishCluster(stateFile: string): void {
   const decoded = decodeState(readFileSync(stateFile, 'latin1'));

@@ -37,8 +37,9 @@ export const executable = join(root, 'dist/quorate.cjs');
 /** The timeout for waits and requests, long enough for a busy machine. */
 const WAIT_MS_MAX = 60_000;
 /**
- * The gossip port of all agents, each of which has its own IP address. We avoid the default of
- * 7946, which a real agent on this host may be using.
+ * The agents' gossip port, unless a test passes `bind`. They can all use it, because each has its
+ * own IP address. We avoid quorate's default of 7946, which a real agent on this machine may be
+ * using.
  */
 const PORT = 17_946;
 
@@ -64,7 +65,10 @@ export interface LaunchOptions {
   readonly flags?: readonly string[];
   /** The value of --bind, or '' to omit that flag. Default: a new loopback address. */
   readonly bind?: string;
-  /** Pass an earlier agent's state directory to continue as that node. Default: a new directory. */
+  /**
+   * Pass an earlier agent's state directory to restart as the same member. Default: a new
+   * directory.
+   */
   readonly stateDir?: string;
   /**
    * A command prefix such as `ip netns exec NAME`. It must exec the agent rather than fork, so that
@@ -437,8 +441,8 @@ export class Fleet {
   }
 
   /**
-   * Restarts an agent that has exited. It keeps its name, address and state directory, but not its
-   * flags or socket. `overrides` can change any of these.
+   * Restarts an agent that has exited. The new process keeps only the name, address and state
+   * directory, and by default gets no `flags` and a new socket. `overrides` can set any option.
    */
   restart(
     { name, bind, stateDir }: AgentProcess,
@@ -470,8 +474,9 @@ export class Fleet {
   }
 
   /**
-   * Waits until every agent is quorate, knows a leader, and has the same cluster state with a full
-   * set of voters. Otherwise, the cluster could still be changing when the test begins.
+   * Waits until every agent is quorate and knows a leader, and all have the same version of the
+   * cluster state (the voters' record of members and locks). The cluster must also have finished
+   * adding voters. Otherwise, it could still be changing when the test begins.
    */
   async waitUntilSettled(agents: readonly AgentProcess[]): Promise<void> {
     for (const agent of agents) await this.waitForSocket(agent);
@@ -503,7 +508,8 @@ export class Fleet {
 
   /**
    * Waits until each of `agents` lists exactly the members in `wanted`, in that order and in those
-   * states. A peer only counts as alive once the cluster has admitted it and given it a session.
+   * states. Gossip can show a peer as alive before the voters have admitted it. Until they have,
+   * its `sessionNumber` is 0, and we don't count it as alive.
    */
   async waitForView(
     agents: readonly AgentProcess[],
@@ -544,9 +550,9 @@ export class Fleet {
   }
 
   /**
-   * Waits until `condition` returns true, like `until`. On failure, the error includes the recent
-   * output of our processes. A system error such as ECONNREFUSED counts as false, because an agent
-   * may not be listening yet.
+   * Waits until `condition` returns true (see ../until.ts). On failure, the error includes the
+   * recent output of our processes. If `condition` throws an error with a `code`, such as
+   * ECONNREFUSED, we keep waiting, because an agent may not be listening yet.
    */
   async waitFor(
     what: string | (() => string),

@@ -51,7 +51,10 @@ export class Hosts {
   readonly fleet: Fleet;
   readonly workers: WorkerWatch;
   readonly hosts: Host[] = [];
-  /** Every agent's events, across restarts. */
+  /**
+   * The events that `collectEvents` has received from all the agents. A restarted agent sends its
+   * stored events again, so an event can appear more than once.
+   */
   readonly events: ReportedEvent[] = [];
   readonly #options: HostsOptions;
   readonly #keyFile: string;
@@ -121,9 +124,9 @@ export class Hosts {
   }
 
   /**
-   * Erases a stopped host's disk. First it copies the host's current key to the shared key file, as
-   * an operator would. After a key rotation, the other agents would refuse a host that came back
-   * with the original key.
+   * Erases a stopped host's disk. The host will then start with the key file that all hosts share,
+   * which still has the original key. After a key rotation, the other agents would refuse that key.
+   * So we first copy the host's current key to the shared file, as an operator would.
    */
   wipe({ agent, hardware }: Host): void {
     replaceFile(this.#keyFile, hardware!.disk.read(join(agent.stateDir, 'key')));
@@ -233,8 +236,9 @@ export class Hosts {
       });
       this.hosts.push({ number, name, agent, hardware });
     }
-    // Wait before we collect events. Until the cluster has settled, an agent may abandon a newly
-    // formed cluster for another one. That restarts the agent, which would end its event stream.
+    // Wait before we collect events. While the hosts are starting, an agent may abandon a newly
+    // formed cluster for another one. The agent restarts to do so, which would end its event
+    // stream.
     await this.fleet.waitUntilSettled(this.hosts.map(({ agent }) => agent));
     for (const host of this.hosts) await this.collectEvents(host);
   }
@@ -253,8 +257,8 @@ export class Hosts {
   }
 
   /**
-   * Returns the flags that every agent gets. The first three hosts are seeds, so that an agent can
-   * still join while one of them is down.
+   * Returns the flags that every agent gets. `--join` lists the first three hosts, so that an agent
+   * can still join while one of them is down.
    */
   #flags(): string[] {
     const seeds = [1, 2, 3]

@@ -32,9 +32,9 @@ export interface TestAgent {
 }
 
 /**
- * Starts an agent, and stops it when the test ends. By default it's a dev agent named n1, with the
- * `lan` profile. For a dev agent without seeds, we also wait until it has formed its own cluster
- * and is quorate.
+ * Starts an agent, and stops it when the test ends. By default it's a `--dev` agent named n1, with
+ * the `lan` profile. A `--dev` agent without `seeds` (addresses to join) forms its own cluster, so
+ * in that case we also wait until it is quorate.
  */
 export async function startedAgent(options: Partial<AgentOptions> = {}): Promise<TestAgent> {
   const defaults = {
@@ -90,9 +90,10 @@ const { step: originalStep } = LeaseHolder.prototype;
 /**
  * Keeps the library from blocking the event loop to confirm a lease, until the test ends.
  *
- * After a stall, the library normally blocks until its agent has confirmed the lease. Here the
- * agent shares the event loop and couldn't answer, so the lock would be lost. To test
- * confirmations, run the library in another process (library-program.ts).
+ * After its event loop has stalled, the library normally asks its agent whether the lease still
+ * holds, and blocks until the answer arrives. Here the agent shares the event loop and couldn't
+ * answer, so the lock would be lost. To test these confirmations, run the library in another
+ * process (library-program.ts).
  */
 function disableBlockingConfirmations(): void {
   const spy = vi.spyOn(LeaseHolder.prototype, 'step');
