@@ -1,14 +1,14 @@
 // Fakes a large fleet around a few real agents, because a thousand real ones don't fit on one
-// machine. A *light peer* is a gossip-only member that lives in this process. It has its own UDP
-// socket, and uses the real wire format and encryption. src/membership/membership.ts explains the
-// protocol.
+// machine. A *light peer* is a fake member that lives in this process, and only takes part in
+// gossip. It has its own UDP socket, and uses the real wire format and encryption.
+// src/membership/membership.ts explains the protocol.
 //
 // Light peers answer the agents, and announce their own changes. They never push or probe, and they
 // don't pass on one agent's heartbeats to another. So an agent among them receives less traffic
 // than in a real fleet, and gets less help with detecting dead members.
 //
-// Roll calls (roll-call.ts), in which members pool who is alive, are an exception. Real members
-// find that out step by step, but a light peer knows at once.
+// In a *roll call* (roll-call.ts), however, the agent gets more help. Real members pool their
+// knowledge of who is alive over several rounds, but a light peer knows the answer at once.
 
 import { randomInt } from 'node:crypto';
 import { SYSTEM_RANDOM } from '../../../src/agent/state/identity.ts';
@@ -41,14 +41,14 @@ import { type Envelope, FEATURE_LEVEL } from '../../../src/quorum/index.ts';
 import { until } from '../until.ts';
 
 /**
- * The other peers report a peer as *doubted* once it has been silent for this long. That asks the
- * agents to probe it. A real fleet would take about as long.
+ * Once a peer has been silent for this long, the other peers report it as *doubted*, which asks the
+ * agents to probe it. A real fleet would take about as long to doubt a member.
  */
 const DOUBT_AFTER_MS = 3000;
 const INTRODUCTION_TIMEOUT_MS = 60_000;
 /**
- * How many times we send each announcement to an agent. In a real fleet, gossip would deliver it
- * about this often.
+ * How many times we send each announcement to an agent. In a real fleet, gossip would deliver about
+ * this many copies.
  */
 const ANNOUNCEMENT_COPIES = 3;
 
@@ -150,8 +150,8 @@ export class LightPeers {
   }
 
   /**
-   * Makes every peer drop packets from the agents at these addresses, as in a partition. An empty
-   * list heals it.
+   * Makes every peer drop packets from the agents at these addresses, as in a partition. Pass an
+   * empty list to heal the partition.
    */
   ignore(agents: readonly string[]): void {
     this.#ignoredAddresses = new Set(agents);
@@ -230,7 +230,10 @@ export class LightPeers {
     }
   }
 
-  /** Returns each bucket's checksum (see membership/list/checksums.ts), without doubted peers. */
+  /**
+   * Returns a checksum for each *bucket*, a group into which members are hashed (see
+   * membership/list/checksums.ts). Doubted peers are left out.
+   */
   #checksums(): Uint32Array {
     const sums = new Uint32Array(LIST_LIMITS.buckets);
     for (const { self, isDoubted } of this.#peers) {
@@ -241,8 +244,8 @@ export class LightPeers {
   }
 
   /**
-   * Returns the peers in the buckets whose checksums differ from `theirs`. Like a real agent, we
-   * start at a random bucket, and stop after four messages' worth.
+   * Returns the peers in the buckets whose checksums differ from the agent's (`theirs`). Like a
+   * real agent, we start at a random bucket, and return only as many peers as fit in four messages.
    */
   #peersInDifferingBuckets(theirs: readonly number[]): Peer[] {
     const ours = this.#checksums();
@@ -291,8 +294,8 @@ class Peer {
     this.socket = socket;
     const udpOnly: Transport = {
       send: (to, bytes) => socket.send(to, bytes),
-      // The encrypted transport automatically answers any packet that might be a replay. A silenced
-      // peer must not reply at all, so we drop its packets before they get there.
+      // The encrypted transport automatically answers a packet that might be a replay. A silenced
+      // peer must not reply at all, so we drop incoming packets before that transport sees them.
       listen: (receiver) =>
         socket.listen((from, bytes) => {
           if (this.silentSince === null && !isIgnored(from)) receiver.datagram(from, bytes);
@@ -369,7 +372,7 @@ class Peer {
     });
   }
 
-  /** Sends the members' data, and halves the list until each part fits in a datagram. */
+  /** Sends the members' data. A list that doesn't fit in one datagram is split up. */
   sendDeltas(to: Address, members: readonly MemberDelta[], isNews = false): void {
     const packet = this.#encode({ kind: 'member-deltas', isNews, members });
     if (packet.length <= PACKET_BYTES_MAX) return this.#transport.send(to, packet);

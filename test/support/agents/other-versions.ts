@@ -13,8 +13,11 @@ export const OTHER_VERSION = '99.0.0';
 
 /**
  * Returns the edits that turn this source into an imaginary next version. They add fields and a
- * message (see "How to add a field" in CONTRIBUTING.md). The new version raises its cluster's
- * feature level (R10 in quorum/RULES.md) after `raiseAfterMs` instead of an hour.
+ * message (see "How to add a field" in CONTRIBUTING.md).
+ *
+ * They also add a *feature level*, the number that says which features a cluster may use (R10 in
+ * quorum/RULES.md). Voters normally wait an hour before they raise the level, but the new version
+ * only waits `raiseAfterMs`.
  */
 export function nextVersionEdits(raiseAfterMs: number): Edit[] {
   const messagesFile = 'src/network/wire/messages.ts';
@@ -31,8 +34,9 @@ export function nextVersionEdits(raiseAfterMs: number): Edit[] {
       "os: values.get('os') ?? null,",
     ),
     insertAfter('src/api/responses/views.ts', 'version: row.version,', 'os: row.os,'),
-    // Add a flag to the heartbeat. An `optional` field wouldn't do: it can only be sent along with
-    // all earlier optional fields, and the real code may leave one out.
+    // Add a flag to `heartbeat`, the message that asks a voter to renew a lease. An `optional`
+    // field wouldn't do: it can only be sent along with all earlier optional fields, and the real
+    // code may leave one of those fields out.
     { file: messagesFile, find: '}),\n  ack:', replace: 'isAdded: flag }), ack:' },
     insertAfter('src/quorum/lease/heartbeats.ts', "kind: 'heartbeat',", 'isAdded: true,'),
     // Add a kind of message.

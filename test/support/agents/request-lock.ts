@@ -12,7 +12,7 @@ export interface RequestedLock {
   disconnect(): void;
 }
 
-/** Requests the lock `name` from the agent, and keeps renewing its lease once it's granted. */
+/** Requests the lock `name` from the agent. Once the lock is granted, we keep renewing it. */
 export function requestLock({ socketPath }: AgentProcess, name: string): RequestedLock {
   const client = createClient(socketPath);
   const abortController = new AbortController();

@@ -13,8 +13,8 @@ import { type Argv, command } from '../netlab/command.ts';
 const MOUNT_AND_HOLD = 'mount -t tmpfs -o size=8m disk /mnt && echo made && exec cat';
 /**
  * A script that makes the disk read-only. The tmpfs itself can't be remounted while files on it are
- * open for writing, so the script remounts a bind mount of it. Even that fails during a write, so
- * it retries.
+ * open for writing, so the script remounts a bind mount instead. That remount still fails while a
+ * write is in progress, so the script retries.
  */
 const MAKE_READ_ONLY =
   'mount --bind /mnt /mnt && for try in $(seq 100); do mount -o remount,bind,ro /mnt && exit; sleep 0.1; done; exit 1';
@@ -37,8 +37,9 @@ export class SmallDisk {
   }
 
   /**
-   * Put this before a command to let it see the disk. The command keeps its process id. It gets its
-   * own copy of the mount namespace, so that `makeReadOnlyFor` affects no other command.
+   * Put this before a command to let it see the disk. The command keeps its process id. Each
+   * command gets its own copy of the mount namespace, so `makeReadOnlyFor` doesn't affect the
+   * others.
    */
   get commandPrefix(): Argv {
     return ['nsenter', '--target', String(this.#holder.pid), '--mount', 'unshare', '--mount'];

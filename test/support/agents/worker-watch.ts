@@ -1,11 +1,11 @@
 // Records when each worker starts and ends, so that tests can check that two holders of a lock
 // never overlap. A *worker* (children/worker.pl) is a dummy command for `quorate run`. It connects
 // to our socket when it starts, and counts as ended once its process is gone. All times are on the
-// clock of programs/shared-clock.ts.
+// machine's monotonic clock, which all processes share (programs/shared-clock.ts).
 //
-// A separate thread listens to the workers (children/worker-listener.ts), because the caller's
-// event loop can be blocked for seconds. If we noticed an end that late, it would look like an
-// overlap with the next holder.
+// A separate thread listens to the workers (children/worker-listener.ts), because the test's event
+// loop can be blocked for seconds. Otherwise we could record a worker's end seconds late, and that
+// worker would seem to overlap with the next holder.
 
 import { once } from 'node:events';
 import { join } from 'node:path';

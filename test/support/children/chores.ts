@@ -6,8 +6,9 @@ import { createServer } from 'node:http';
 import { connect } from '../../../src/library/index.ts';
 
 /**
- * How many locks each HTTP request takes. The test's warm-up must take enough to fill the agent's
- * lock history, or the growing history would look like a leak.
+ * How many locks we take for each HTTP request. The agent's history of locks grows until it is
+ * full, and that growth would look like a leak. So the test's warm-up must take enough locks to
+ * fill the history.
  */
 const LOCK_COUNT = 25;
 

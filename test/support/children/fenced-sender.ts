@@ -1,4 +1,5 @@
-// Measures when the kernel fence (src/run/kernel-fence.ts) starts to drop packets.
+// Measures when the *kernel fence* (src/run/kernel-fence.ts) takes effect. That fence drops a
+// cgroup's outgoing packets when its lease ends.
 //
 // Usage: fenced-sender CGROUP
 //
@@ -17,9 +18,9 @@ const cgroup = process.argv[2]!;
 // Keep the event loop alive, because the fence doesn't.
 setInterval(() => {}, 1000);
 
-// One test freezes /proc/uptime. `bootMs` keeps counting from its first call, so this call and the
-// pause put it ahead of the uptime. A fence that mixed up the two clocks would then set its
-// deadlines too late, and fail the test.
+// One test freezes /proc/uptime. `bootMs` starts at the uptime on its first call, but then keeps
+// counting. So after this call and the sleep, `bootMs` is 100 ms ahead of the frozen uptime. A
+// fence that mixed up the two clocks would set its deadlines too late, and fail the test.
 bootMs();
 await sleep(100);
 

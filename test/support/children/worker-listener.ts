@@ -1,6 +1,6 @@
-// The thread in which ../agents/worker-watch.ts listens to its workers. Each worker connects, sends
-// one line of JSON, and keeps the connection open until it dies. This thread does nothing else, so
-// that it notices a death at once.
+// The thread in which ../agents/worker-watch.ts listens to its *workers*, which are dummy commands
+// for `quorate run`. Each worker connects, sends one line of JSON, and keeps the connection open
+// until it dies. This thread does nothing else, so that it notices a death at once.
 
 import { createServer, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -30,8 +30,8 @@ function listenTo(socket: Socket): void {
 }
 
 /**
- * Reports the end of a worker whose connection has closed. By then, a dying process can run no more
- * code. To be safe, we still wait for it to disappear.
+ * Reports the end of a worker whose connection has closed. The kernel closes the connection as the
+ * process dies, when it can run no more code. To be safe, we still wait until the process is gone.
  */
 async function reportEnd(index: number, pid: number): Promise<void> {
   while (isAlive(pid)) await nextTurn();

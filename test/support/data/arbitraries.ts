@@ -173,7 +173,10 @@ const entryFields = {
   sinceS: safeInteger,
   untilS: safeInteger,
 };
-/** The fields of a cluster state entry with the longest value that `drained` allows. */
+/**
+ * The fields of an *entry*, a small named value in the cluster state. This one marks a host as
+ * drained, and its value has the maximum length.
+ */
 const longEntryFields = {
   ...entryFields,
   namespace: fc.constant('drained' as const),
@@ -243,8 +246,8 @@ function sortedById<T extends { readonly id: NodeId }>(
 }
 
 /**
- * A cluster state whose lists are sorted and free of duplicates. Its epoch, session numbers, entry
- * versions and lock tokens don't exceed the state's own version.
+ * A cluster state whose lists are sorted and free of duplicates. As in a real state, `version` is
+ * an upper bound for `epoch`, the session numbers, the entries' versions and the fencing tokens.
  */
 export const someClusterState: fc.Arbitrary<ClusterState> = fc
   .integer({ min: 1, max: 300 })

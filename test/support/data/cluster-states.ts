@@ -1,5 +1,6 @@
-// Builds cluster states and their parts for tests. A host is identified by a small number, its
-// *ordinal*, from which members.ts derives its id and address. Host 3 is named n3.
+// Builds cluster states and their parts for tests. The *cluster state* is the document that the
+// voters agree on. A host is identified by a small number, its *ordinal*, from which members.ts
+// derives its id and address. Host 3 is named n3.
 
 import { genesis, NO_CHANGE } from '../../../src/quorum/cluster-state/index.ts';
 import {
@@ -20,7 +21,7 @@ export function voterOf(ordinal: number): Voter {
   return { id: idOf(ordinal), name: `n${ordinal}` };
 }
 
-/** Returns a cluster state with these voters. By default, its version and epoch are 1. */
+/** Returns a cluster state with these voters. By default, `version` and `epoch` are both 1. */
 export function clusterStateOfVoters(
   ordinals: readonly number[],
   overrides: Partial<ClusterState> = {},
@@ -33,7 +34,10 @@ export function changeOf(fields: Partial<Change>): Change {
   return { ...NO_CHANGE, ...fields };
 }
 
-/** Returns a session of this host, which is open unless `overrides` ends it. */
+/**
+ * Returns a *session*, the right of one agent process to run workloads, for this host. The session
+ * is open unless `overrides` sets `end`.
+ */
 export function sessionFor(ordinal: number, overrides: Partial<Session> = {}): Session {
   return {
     id: idOf(ordinal),
@@ -50,7 +54,7 @@ export function leaderAssignmentOf(id: NodeId, token: number): Assignment {
   return { lock: LEADER_LOCK, slot: 1, slots: 1, request: LEADER_REQUEST, id, token };
 }
 
-/** Returns a Paxos ballot of this host. Pass another `processNumber` if it has restarted. */
+/** Returns a Paxos ballot of this host. Pass another `processNumber` if the host has restarted. */
 export function ballotOf(round: number, ordinal = 0, sequence = 1, processNumber = 1): Ballot {
   return {
     round,
@@ -60,7 +64,10 @@ export function ballotOf(round: number, ordinal = 0, sequence = 1, processNumber
   };
 }
 
-/** Returns an entry of the cluster state, such as the one that marks the host `name` as drained. */
+/**
+ * Returns an *entry*, a small named value in the cluster state. For example, an entry in the
+ * namespace `drained` marks the host `name` as drained.
+ */
 export function entryAbout(
   namespace: ClusterEntry['namespace'],
   name: string,

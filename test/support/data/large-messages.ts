@@ -32,7 +32,7 @@ export function pushWithCounters(count: number): Envelope {
 
 /**
  * Returns a *welcome*, the answer to a host that joins. Its cluster state has `count` hosts, each
- * with a session. Up to seven of them are voters.
+ * with a *session* (the right to run workloads). Up to seven of the hosts are voters.
  */
 export function welcomeWithSessions(count: number): Envelope {
   const random = new Random(2);

@@ -1,8 +1,10 @@
-// Generates plausible messages about the cluster state, for fuzz tests.
+// Generates plausible messages for fuzz tests. They are about the *cluster state*, the document
+// that the voters agree on by Paxos.
 //
 // An agent rejects most messages from arbitraries.ts at its first checks, because it doesn't know
-// their versions and ballots. Here we use only a few ids, sessions, versions and ballots. Our
-// messages therefore often match each other and the agent's state, and get past those checks.
+// their state versions and ballots. Here we draw ids, versions, ballots and the like from only a
+// few values. Our messages therefore often match each other and the agent's state, and get past
+// those checks.
 
 import * as fc from 'fast-check';
 import {
@@ -151,8 +153,9 @@ export function plausibleChanges(
 }
 
 /**
- * Wraps the generated messages in envelopes of the cluster `clusterHash`. The sender is random,
- * except that a `hello` gets the sender that matches its id and nonce.
+ * Wraps the generated messages in envelopes, which add the header of a sender in the cluster
+ * `clusterHash`. The sender is random, except that a `hello` gets the sender that matches the `id`
+ * and `nonce` in the message.
  */
 export function envelopesOf(
   message: fc.Arbitrary<Message>,

@@ -241,7 +241,7 @@ export function statusJson(overrides: Partial<StatusJson> = {}): StatusJson {
 
 /**
  * Returns a handler for the requests of `quorate status`. It serves an overview, healthy by
- * default, and an empty list of locks. Any other path gets the `status` argument.
+ * default, and an empty list of locks. For any other path, it replies with the `status` argument.
  */
 export function clusterAnswer(
   status: StatusJson,

@@ -1,5 +1,5 @@
-// The parts of a fake agent's handle (fake-agent.ts) that belong to the optional layers: jobs,
-// services and monitoring.
+// Builds the optional layers of a fake agent (fake-agent.ts): jobs, services and monitoring. Each
+// layer adds fields to the agent's *handle*, the object through which the API reaches the agent.
 
 import { Histogram } from '../../../src/base/histogram.ts';
 import type { PeriodicJobsDependencies } from '../../../src/jobs/periodic-jobs.ts';

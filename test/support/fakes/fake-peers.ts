@@ -36,8 +36,8 @@ export class FakePeers {
   }
 
   /**
-   * Changes fields of a member. A new `state` also updates `isReachable`, `hasSession` and
-   * `isOverdue`, unless `fields` sets them.
+   * Changes fields of a member. If `change` has a `state`, we also set `isReachable`, `hasSession`
+   * and `isOverdue` to match, unless `change` gives them values.
    */
   fields(name: string, change: Partial<MemberView>): void {
     const { isReachable, hasSession, isOverdue } = memberView(name, change);
@@ -49,8 +49,8 @@ export class FakePeers {
 
   /**
    * Returns a fake of `AgentContext.command` for this host. It supports only `set-values`, which
-   * updates the host's gossiped values. Any other command throws, and so do values that exceed the
-   * limits.
+   * updates the host's gossiped values. It throws for any other command, and if the new values
+   * exceed the limits.
    */
   commandOf(name: string): AgentContext['command'] {
     return (command, done) => {
@@ -100,8 +100,8 @@ export class FakePeers {
   }
 
   /**
-   * Creates a new `PeerMessages` for this host. An unreadable message throws and fails the test,
-   * whereas a real agent would only log it.
+   * Creates a new `PeerMessages` for this host. A real agent only logs a warning about an
+   * unreadable message, but our logger throws, so that the test fails.
    */
   messagesOf(name: string): PeerMessages {
     return new PeerMessages({

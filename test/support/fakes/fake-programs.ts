@@ -6,9 +6,9 @@ import { onTestFinished, vi } from 'vitest';
 import { scratchDirectory } from '../temporary.ts';
 
 /**
- * The output of `systemctl show` for a unit that runs as the tests' user, so that quorate can run
- * its checks without switching users. `DynamicUser` makes this work even if the user isn't in
- * /etc/passwd.
+ * The output of `systemctl show` for a unit that runs as the tests' user. quorate runs a service's
+ * shell checks as its unit's user, so with this output it needn't switch users. `DynamicUser`
+ * makes this work even if the user isn't in /etc/passwd.
  */
 export const OWN_ACCOUNT = `DynamicUser=yes\nUID=${process.getuid?.()}\nGID=${process.getgid?.()}`;
 

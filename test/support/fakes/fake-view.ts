@@ -173,7 +173,7 @@ export interface FakeLease {
   remainingMs: number;
   sessionNumber: number;
   state: AgentStateJson;
-  /** The cluster's leader, or null if there is none. */
+  /** The member that holds the cluster's `leader` lock, or null if there is none. */
   leader: { name: string; token: number; isSelf: boolean } | null;
   /** True if this host is the leader and has been asked to step down. */
   isYielding: boolean;

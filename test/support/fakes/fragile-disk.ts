@@ -11,8 +11,8 @@ import { SECTOR_BYTES } from '../../../src/agent/state/state-log.ts';
 import type { FileCalls, OpenFile } from '../../../src/agent/state/store.ts';
 
 /**
- * How a call fails. An error code is thrown. With `stop`, the call never returns, as if the machine
- * had crashed.
+ * How a call fails. With an error code, the call rejects with that code. With `stop`, the call
+ * never returns, as if the machine had crashed.
  */
 export type DiskFault = 'stop' | 'EIO' | 'ENOSPC' | 'EROFS' | 'EACCES';
 
@@ -80,8 +80,8 @@ export class FragileDisk implements FileCalls {
         const write = (part: string): void => {
           inode.text = part;
           inode.possibleTexts.add(part);
-          // In our tests, only the store's reserve file is this large. It is a placeholder for disk
-          // space, so its partial writes don't matter.
+          // In our tests, only the store's reserve file is this large. That file merely sets disk
+          // space aside and its content doesn't matter, so we skip its partial writes.
           if (part.length > 1_000_000) return;
           // A crash may leave only the start of the text, which we sample at a few lengths. It may
           // also leave a file of the right size that is full of zeros.
@@ -144,7 +144,8 @@ export class FragileDisk implements FileCalls {
     if (inode === undefined) throw noSuchFile();
     return {
       ...this.#syncOnlyHandle(() => markSynced(inode)),
-      // The store only calls this on its reserve file, whose content doesn't matter.
+      // The store only calls this on the file that reserves disk space, whose content doesn't
+      // matter.
       writeFile: () => this.#beginCall(),
       write: async (text, offset) => {
         const written = text.slice(0, this.writeBytesMax);
@@ -203,8 +204,9 @@ export function tornWrites(content: string, text: string, offset: number): strin
   let outcomes = [content];
   for (let start = 0; start < text.length; start += SECTOR_BYTES) {
     const sector = text.slice(start, start + SECTOR_BYTES);
-    // Each piece doubles the number of outcomes. state-log.ts pads its records with spaces, so we
-    // save outcomes by treating all sectors of padding as one piece.
+    // Each piece may or may not be written, so it doubles the number of outcomes. state-log.ts pads
+    // its records with spaces. To keep the number down, we treat everything from the first sector
+    // of pure padding onward as one piece.
     const isPadding = /^ +$/.test(sector);
     const piece = isPadding ? text.slice(start) : sector;
     outcomes = outcomes.flatMap((outcome) => [outcome, overwrite(outcome, piece, offset + start)]);
