@@ -5,8 +5,8 @@
 // The network has no timers or randomness of its own. Its *policy* decides which packets are lost,
 // duplicated or delayed, and its *scheduler* runs each delivery when it is due.
 //
-// A packet goes to the transport that listens at its address when it arrives. If there is none, a
-// datagram is lost and an exchange is refused.
+// We look up a packet's destination when the packet arrives, not when it is sent. If no transport
+// is listening at that address then, a datagram is lost and an exchange is refused.
 
 import type { ExchangeAnswer, Receiver, Transport } from '../../../src/network/transport/types.ts';
 import { type Address, assert } from '../../../src/quorum/index.ts';
@@ -30,7 +30,7 @@ export interface MemoryPolicy {
 
 /** The size of a reusable buffer. Any real datagram fits, and a longer one gets its own array. */
 const BUFFER_BYTES = 2048;
-/** How many unused buffers we keep for reuse. */
+/** The maximum number of unused buffers that we keep for reuse. */
 const FREE_BUFFERS_MAX = 4096;
 
 /**

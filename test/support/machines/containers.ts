@@ -1,5 +1,5 @@
-// Sets up Docker or Podman on test machines (see index.ts). The machines are offline, so we build
-// two images from their own files:
+// Sets up Docker or Podman on test machines (see index.ts). The machines are offline and can't pull
+// images, so we build two images from files that the machines already have:
 // - the agent's image
 // - a small Python server that stands in for Uptime Kuma, a web application that uses SQLite
 
@@ -76,8 +76,8 @@ export async function installEngine(
 
 /**
  * Resets Docker on the machine, and builds the image `quorate` from our Dockerfile's last stage.
- * The base image and the earlier stages need the internet, so we imitate them with the machine's
- * own files.
+ * That stage depends on a base image and on the earlier stages, which would need the internet. So
+ * we first import stand-ins for them, made from the machine's own files.
  */
 export async function buildAgentImage(machines: Machines, machine: Machine): Promise<void> {
   const dockerfile = readFileSync(join(import.meta.dirname, '../../../Dockerfile'), 'utf8');

@@ -51,8 +51,8 @@ export interface MachinesOptions {
   readonly packages?: readonly string[];
   /**
    * If true, each disk starts as a copy of the real host, minus its services, and the machines use
-   * the host's Node. This needs no disk image, so it is fast enough for `npm test`. `suite` and
-   * `packages` are ignored.
+   * the real host's Node. No disk image has to be built, so such machines are fast enough for `npm
+   * test`. `suite` and `packages` are ignored.
    */
   readonly areCopies?: boolean;
 }
@@ -132,8 +132,8 @@ export function sharedMachines(count: number, options?: MachinesOptions): Machin
 export class Machines {
   readonly all: readonly Machine[];
   /**
-   * What `boot` has set up, or null before then. `disksProcess` runs disks.sh. Closing its stdin
-   * makes it remove the machines and their disks.
+   * What `boot` has set up, or null before `boot`. `disksProcess` runs disks.sh, which removes the
+   * machines and their disks when we close its stdin.
    */
   #booted: (SharedResources & { readonly disksProcess: ChildProcess }) | null = null;
 
@@ -148,7 +148,9 @@ export class Machines {
     return machines;
   }
 
-  /** The network between the machines, for injecting faults. Machine m1 is its host 1. */
+  /**
+   * The network between the machines, for injecting faults. `Netlab` calls m1 host 1, and so on.
+   */
   get net(): Netlab {
     return this.#booted!.net;
   }
@@ -257,7 +259,10 @@ interface SharedResources {
   readonly image: string;
   readonly deb: string;
   readonly share: string;
-  /** The directory that holds the disks. It looks empty outside the mount namespace of disks.sh. */
+  /**
+   * The directory that holds the disks. They are mounted in the private mount namespace of
+   * disks.sh, so the directory looks empty from outside that namespace.
+   */
   readonly disks: string;
   /** The pid of disks.sh, through which we enter its mount namespace. */
   readonly disksPid: number;
@@ -360,8 +365,8 @@ export class Machine {
     const launcher = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'], detached: true });
     const ended = once(launcher, 'exit');
     await waitForFirstOutput(launcher);
-    // The wrappers exec one another, so our process is now `unshare --fork`. Its only child is
-    // boot.sh, which execs systemd.
+    // Each wrapper execs the next, so `launcher` is now the process `unshare --fork`. Its only
+    // child is boot.sh, which execs systemd, so the child's pid is systemd's.
     this.#systemd = {
       pid: Number(readFileSync(`/proc/${launcher.pid}/task/${launcher.pid}/children`, 'utf8')),
       ended,
@@ -408,8 +413,9 @@ export class Machine {
     await command(['tee', join(this.#cgroup, 'cgroup.kill')], '1');
     await this.#systemd.ended;
     this.#systemd = null;
-    // The cgroup can only be removed once it is empty, so we retry. Processes outside the machine's
-    // pid namespace, such as the `nsenter` of a `run`, can take a moment longer to die.
+    // A cgroup can only be removed once it is empty. Processes outside the machine's pid namespace,
+    // such as the `nsenter` that `run` starts, can take a moment longer to die than systemd. So we
+    // retry.
     const removeScript =
       'for i in $(seq 100); do find "$0" -depth -type d -delete 2>/dev/null && exit; sleep 0.05; done; exit 1';
     await command(['sh', '-c', removeScript, this.#cgroup]);
@@ -451,8 +457,8 @@ const BASH_PREFIX = [
 ];
 
 /**
- * Returns a command prefix that runs a command in the cgroup `path`, creating it if necessary. The
- * prefix uses exec, so the command keeps the spawned pid.
+ * Returns a command prefix that creates the cgroup `path` if necessary, and runs a command in it.
+ * The prefix execs the command, so the pid that `spawn` returns is the command's own.
  */
 function inCgroup(path: string): Argv {
   return ['sh', '-ec', 'mkdir -p "$0"; echo $$ >"$0/cgroup.procs"; exec "$@"', path];

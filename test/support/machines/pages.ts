@@ -16,8 +16,8 @@ export async function writeFile(
 }
 
 /**
- * Copies an example file from the manual to `path` on the machine. It takes the first code block on
- * the page `topic` that has the path in a comment, such as `# /etc/hosts`.
+ * Copies an example file from the manual page `topic` to `path` on the machine. The example is the
+ * page's first code block that names `path` in a comment, such as `# /etc/hosts`.
  */
 export function installExample(
   machine: Machine,

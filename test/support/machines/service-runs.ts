@@ -66,7 +66,8 @@ export class ServiceRuns {
   }
 
   /**
-   * Returns the machine of the service's latest run, or null if the service isn't running there.
+   * Returns the machine of the service's latest run, or null if that run has ended or the service
+   * has never run.
    */
   holderOf(service: string): Machine | null {
     const last = this.of(service).at(-1);
@@ -75,8 +76,8 @@ export class ServiceRuns {
   }
 
   /**
-   * Waits for a live run that started after the Unix time `afterMs`, and returns its machine.
-   * Throws after 90 seconds.
+   * Waits until the service has a run in progress that started after the Unix time `afterMs`, and
+   * returns that run's machine. Throws after 90 seconds.
    */
   async waitForStart(service: string, afterMs = 0): Promise<Machine> {
     const deadlineMs = performance.now() + 90_000;

@@ -6,8 +6,9 @@
 // A method such as `split` or `throttle` injects a fault, and returns a function that lifts it.
 // Several faults can be active at once. Most are nftables rules on the switch (see rules.ts).
 //
-// This needs root, but leaves the machine's own network alone. The name of each namespace includes
-// our pid, so that a later run can clean up if this process is killed.
+// A lab needs root, but leaves the machine's own network alone. If this process is killed, its
+// namespaces stay behind. So their names include our pid, from which a later run can tell that they
+// are abandoned.
 
 import { randomBytes } from 'node:crypto';
 import { type Argv, command, commandSync } from './command.ts';
@@ -99,8 +100,9 @@ export class Netlab {
   }
 
   /**
-   * Returns a command prefix that runs a command on this host, without changing its pid. We use
-   * `nsenter`, because `ip netns exec` would hide the cgroups that `quorate run` needs.
+   * Returns a command prefix that runs a command on this host, without changing the command's pid.
+   * We use `nsenter`, because `ip netns exec` remounts /sys, which would hide the cgroups that
+   * `quorate run` needs.
    */
   onHost(host: number): Argv {
     return ['nsenter', `--net=/run/netns/${this.#namespaceOf(host)}`];
@@ -142,7 +144,7 @@ export class Netlab {
     return await this.#drop(bothWays, 'frames');
   }
 
-  /** Drops packets from `from` to `to`, but not in the other direction. */
+  /** Drops IPv4 packets from the hosts `from` to the hosts `to`, but not in the other direction. */
   async dropOneWay(from: readonly number[], to: readonly number[]): Promise<LiftFault> {
     return await this.#drop(
       from.flatMap((one) =>
@@ -152,12 +154,12 @@ export class Netlab {
     );
   }
 
-  /** Drops all packets to this host. */
+  /** Drops all IPv4 packets that the other hosts send to this host. */
   async deafen(host: number): Promise<LiftFault> {
     return await this.dropOneWay(this.#otherHosts(host), [host]);
   }
 
-  /** Drops all packets from this host. */
+  /** Drops all IPv4 packets that this host sends to the other hosts. */
   async mute(host: number): Promise<LiftFault> {
     return await this.dropOneWay([host], this.#otherHosts(host));
   }
@@ -386,8 +388,8 @@ async function removeAbandonedLabs(): Promise<void> {
 }
 
 /**
- * Returns true if no process has this pid. NaN stands for a namespace that isn't a lab's, and
- * returns false.
+ * Returns true if no process has this pid. Returns false for NaN, which the caller passes for a
+ * namespace that doesn't belong to a lab.
  */
 function hasProcessEnded(pid: number): boolean {
   if (Number.isNaN(pid)) return false;

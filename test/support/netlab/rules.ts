@@ -5,8 +5,8 @@
 /**
  * What the switch drops.
  * - `frames`: all Ethernet frames, as if the cable were cut.
- * - `packets`: only IP packets. One-way faults use this, because dropping ARP too would stop the
- *   traffic in both directions.
+ * - `packets`: only IPv4 packets. One-way faults use this. If we dropped all frames from host A to
+ *   host B, then B would get no ARP replies from A, and so B couldn't send to A either.
  */
 export type DropScope = 'frames' | 'packets';
 
@@ -55,8 +55,8 @@ export interface Noise {
 
 /**
  * Returns a script that makes the switch apply these random faults, in place of any earlier ones.
- * They act on packets that are leaving the switch and have passed `dropRules`, so a duplicate can't
- * cross a cut link.
+ * The faults act on packets as they leave the switch. By then `dropRules` has dropped the packets
+ * on cut links, so a duplicate can't cross a cut link.
  */
 export function noiseRules(noises: readonly Noise[]): string {
   const chains = [...new Set(noises.map(({ to }) => to))].map((to) => [

@@ -4,8 +4,8 @@
 import { readText } from '../../../src/base/text-file.ts';
 
 /**
- * Returns whether the process is still running. A zombie counts as dead, because a container's init
- * process may never reap it.
+ * Returns whether the process is still running. A zombie counts as dead. In a container, the init
+ * process may never reap a zombie, so a test that waited for it to disappear would hang.
  */
 export function isAlive(pid: number | string): boolean {
   return /\) [^ZX] [^)]*$/.test(readText(`/proc/${pid}/stat`));

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { temporaryDir } from '../temporary.ts';
 
 /**
- * The installed shells to test with. Dash tests the guard's fallback to Node, because it can't wait
- * for a fraction of a second.
+ * The installed shells to test with. Dash can't wait for a fraction of a second, so the guard uses
+ * a Node process instead. We include Dash to test that fallback.
  */
 export const GUARD_SHELLS = ['bash', 'busybox sh', 'dash'].filter(
   (shell) => spawnSync('/bin/sh', ['-c', `${shell} -c :`]).status === 0,

@@ -1,5 +1,6 @@
 // Runs third-party programs that read data from agents, such as HAProxy and Prometheus. Tag the
-// test with the program's name, so that it is skipped without it (vitest/requirements.ts).
+// test with the program's name, so that Vitest skips the test if the program isn't installed (see
+// ../vitest/requirements.ts).
 
 import { spawnSync } from 'node:child_process';
 import { PATH_WITH_SBIN as PATH } from '../vitest/requirements.ts';

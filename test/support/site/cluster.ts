@@ -18,8 +18,8 @@ export async function startCluster(hosts: readonly Host[], settings?: Settings):
 /**
  * Waits until the cluster is healthy:
  * - Each host lists exactly these hosts as alive, at the right addresses.
- * - Unless it is gossip-only, each is quorate, and all voters (at least three) acknowledge its
- *   heartbeats.
+ * - Each host is quorate, and all voters (at least three) are renewing its lease. Gossip-only hosts
+ *   have no lease, so they skip this check.
  */
 export async function untilHealthy(hosts: readonly Host[]): Promise<void> {
   const expectedMembers = hosts

@@ -25,7 +25,7 @@ export class Host {
   /** The host's number in the `Netlab`. */
   readonly number: number;
   readonly stateDir: string;
-  /** The address at which other hosts reach this one. The agent should advertise it. */
+  /** The address at which other hosts reach this one. Tests expect the agent to advertise it. */
   ip: string;
 
   // A test may change the next four fields before it starts the agent.
@@ -33,7 +33,10 @@ export class Host {
   /** The lines of the host's /etc/hosts. */
   etcHosts = ['127.0.0.1 localhost'];
   nameServers = [ROUTER_IP];
-  /** A command prefix for the agent, such as `env` or `prlimit`. It must keep the process id. */
+  /**
+   * A command prefix for the agent, such as `env` or `prlimit`. The prefix must exec the agent, so
+   * that the spawned pid is the agent's own.
+   */
   via: readonly string[] = [];
 
   #settings: Settings;
@@ -62,8 +65,8 @@ export class Host {
   }
 
   /**
-   * Starts the agent, and waits until it answers on its socket. The state directory and the
-   * settings carry over from earlier starts. `settings` adds to them or overrides them.
+   * Starts the agent, and waits until it answers on its socket. The state directory carries over
+   * from earlier starts, and so does each setting that `settings` doesn't override.
    */
   async start(settings: Settings = {}): Promise<void> {
     this.launch(settings);
@@ -121,8 +124,8 @@ export class Host {
   }
 
   /**
-   * Runs a shell script in this host's network namespace, and returns its stdout. Careful: the
-   * script can write to the real machine's files.
+   * Runs a shell script in this host's network namespace, and returns its stdout. Careful: the host
+   * has no file system of its own, so the script can write to the real machine's files.
    */
   run(script: string): Promise<string> {
     return command([...this.site.net.onHost(this.number), 'sh', '-ec', script]);

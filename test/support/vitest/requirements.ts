@@ -77,14 +77,18 @@ const PROGRAMS = [
 const TRY_CGROUP =
   'trial=$(findmnt -nfo TARGET -t cgroup2) && trial=$trial/quorate-trial-$$ && mkdir "$trial" && rmdir "$trial"';
 
-/** Defines a tag whose tests are skipped unless `isMet`. `needs` is the reason that is printed. */
+/**
+ * Defines a tag whose tests are skipped unless `isMet`. `needs` completes the message "Skipped 3
+ * tests: needs …".
+ */
 function defineTag(name: string, needs: string, isMet: boolean): TestTagDefinition {
   return { name, description: needs, ...(!isMet && { skip: true }) };
 }
 
 /**
- * Returns true if `path` is known not to exist. A permission error doesn't count: the `no-agent`
- * tests would get that error too, instead of the one that they expect.
+ * Returns true if `path` is known not to exist, and false on a permission error. The `no-agent`
+ * tests expect to find the agent's socket missing. If we aren't allowed to look for the socket,
+ * they would fail with a permission error instead.
  */
 function isAbsent(path: string): boolean {
   try {
