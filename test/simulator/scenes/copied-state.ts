@@ -153,7 +153,7 @@ export const pausedOriginal: Scene = {
     const copy = startClusterWithSpare(sim, 'copy');
     const original = sim.host(2);
     const resumeMs = 27_000;
-    // Once it resumes, the original reaches only n2. With so few voters to vouch for it, it may not
+    // Once it resumes, the original reaches only n2. With so few voters to answer it, it may not
     // vote until n2 has heard it for 4.5 s (R6). We heal the partition before then.
     const healMs = resumeMs + 3000;
     sim.injectFault(10_000, resumeMs, { kind: 'pause', host: original.index });
