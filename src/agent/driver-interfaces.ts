@@ -22,7 +22,7 @@ export interface Clock {
 
 /** A single timer. Arming it again replaces the previous deadline. */
 export interface Timer {
-  arm(at: MonotonicMs, fire: () => void): void;
+  arm(deadline: MonotonicMs, fire: () => void): void;
   disarm(): void;
 }
 

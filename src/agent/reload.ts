@@ -90,12 +90,12 @@ export class Reloader {
 
 /** Returns `current` with the values of the reloadable settings taken from `next`. */
 function withReloaded(current: AgentOptions, next: AgentOptions): AgentOptions {
-  const reloadable = [...next.reloadable];
+  const reloadableEntries = [...next.reloadable];
   const reloadedOptions = Object.fromEntries(
-    reloadable.map(([, option]) => [option, next[option]]),
+    reloadableEntries.map(([, option]) => [option, next[option]]),
   );
   const reloadedSettings = Object.fromEntries(
-    reloadable.map(([name]) => [name, next.settingsForDisplay[name]!]),
+    reloadableEntries.map(([name]) => [name, next.settingsForDisplay[name]!]),
   );
   return {
     ...current,

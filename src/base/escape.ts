@@ -4,12 +4,12 @@
 const SHORT_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
 
 /** Control characters, bidi controls, line and paragraph separators, and the byte order mark. */
-const UNSAFE = /[\p{Control}\p{Bidi_Control}\p{Zl}\p{Zp}\ufeff]/gu;
+const UNSAFE_CHARACTER = /[\p{Control}\p{Bidi_Control}\p{Zl}\p{Zp}\ufeff]/gu;
 
 /** Turns a line feed into `\n`, ESC into `\u001b`, and so on. Visible text is unchanged. */
 export function escapeText(text: string): string {
   return text.replace(
-    UNSAFE,
+    UNSAFE_CHARACTER,
     (character) =>
       SHORT_ESCAPES[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );

@@ -1,11 +1,11 @@
 // Suggests a correction for a typo: the valid word with the smallest edit distance.
 
 /** Longer input is truncated, to bound the cost of the comparison. */
-const LENGTH_MAX = 64;
+const WORD_LENGTH_MAX = 64;
 
 /** Returns the candidate that is most like `word`, or null if none is close enough. */
 export function nearest(word: string, candidates: Iterable<string>): string | null {
-  const typed = word.slice(0, LENGTH_MAX);
+  const typed = word.slice(0, WORD_LENGTH_MAX);
   let best: string | null = null;
   // We allow two edits, or one for every three letters if that is more. But two edits can turn a
   // short word into an unrelated one, such as `list` into `disk`. So `isPlausible` also requires

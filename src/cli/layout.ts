@@ -19,10 +19,10 @@ export function formatTable(
   header: readonly string[],
   rows: readonly (readonly Cell[])[],
 ): string {
-  const filled = rows.map((row) => row.map((cell) => ({ ...cell, text: cell.text || '-' })));
+  const filledRows = rows.map((row) => row.map((cell) => ({ ...cell, text: cell.text || '-' })));
   const lines = io.out.isTerminal
-    ? alignRows(header, filled, Number.POSITIVE_INFINITY, hasColor(io))
-    : filled.map((row) => row.map(({ text }) => escapeText(text)).join('\t'));
+    ? alignRows(header, filledRows, Number.POSITIVE_INFINITY, hasColor(io))
+    : filledRows.map((row) => row.map(({ text }) => escapeText(text)).join('\t'));
   return lines.map((line) => `${line}\n`).join('');
 }
 
@@ -36,7 +36,7 @@ const WRAP_WIDTH_MIN = 20;
 const COMMAND_CHAIN = /`?systemctl [\w -]+ && [^`]+(?:`\S*|$)/;
 const QUOTED_COMMAND = /(?<= )`quorate [^`]{1,40}`\S*/;
 const SHORT_COMMAND = /(?<=: )(?:quorate|systemctl) [^.;:,]{1,40}[.;]?(?= |$)/;
-const COMMAND = new RegExp(
+const SHELL_COMMAND = new RegExp(
   `(${COMMAND_CHAIN.source}|${QUOTED_COMMAND.source}|${SHORT_COMMAND.source})`,
 );
 
@@ -47,7 +47,7 @@ const COMMAND = new RegExp(
 function splitAtBreakPoints(text: string): string[] {
   // SHELL_COMMAND is a capture group, so `split` keeps the commands, at the odd indexes.
   return text
-    .split(COMMAND)
+    .split(SHELL_COMMAND)
     .flatMap((part, i) => part.split(i % 2 === 1 ? /(?<=&&) / : ' '))
     .filter((word) => word !== '');
 }

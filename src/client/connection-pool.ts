@@ -18,7 +18,7 @@ import type { Socket } from 'node:net';
 import { openSocket } from './sockets.ts';
 
 /** How long an idle connection stays open. Idle connections don't keep the program running. */
-const IDLE_MS = 2000;
+const IDLE_TIMEOUT_MS = 2000;
 
 /** The pools by purpose and socket path. `Agent` is Node's connection pool, not our agent. */
 const pools = new Map<string, Agent>();
@@ -33,8 +33,8 @@ export function poolFor(socketPath: string, target: string): Agent {
   const existing = pools.get(key);
   if (existing !== undefined) return existing;
 
-  const createConnection = (): Socket => openSocket(socketPath, IDLE_MS);
-  const pool = Object.assign(new Agent({ keepAlive: true, timeout: IDLE_MS }), {
+  const createConnection = (): Socket => openSocket(socketPath, IDLE_TIMEOUT_MS);
+  const pool = Object.assign(new Agent({ keepAlive: true, timeout: IDLE_TIMEOUT_MS }), {
     createConnection,
   });
   pools.set(key, pool);

@@ -7,7 +7,7 @@
  * Returns whether `thrown` is the library's error called `name`. Another package could use the same
  * name, so we also require a `hint`, which each of the library's error classes has.
  */
-export function isError(thrown: unknown, name: string): boolean {
+export function isErrorNamed(thrown: unknown, name: string): boolean {
   const { name: thrownName, hint } = Object(thrown) as {
     readonly name?: unknown;
     readonly hint?: unknown;

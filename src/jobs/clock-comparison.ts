@@ -10,7 +10,7 @@
 
 import type { AgentContext, Problem } from '../agent/context.ts';
 import type { Clock } from '../agent/driver-interfaces.ts';
-import { memberId, type PeerChannel } from '../agent/peers/channels.ts';
+import { memberIdSchema, type PeerChannel } from '../agent/peers/channels.ts';
 import type { PeerMessages } from '../agent/peers/peer-messages.ts';
 import { peersOf } from '../agent/peers/peers.ts';
 import { finite, object } from '../base/schema.ts';
@@ -24,8 +24,8 @@ declare module '../agent/problems/problem-codes.ts' {
 
 export const CLOCK_CHANNEL = {
   name: 'clock',
-  request: object({ by: memberId }),
-  answer: object({ by: memberId, timeMs: finite }),
+  request: object({ by: memberIdSchema }),
+  answer: object({ by: memberIdSchema, timeMs: finite }),
 } satisfies PeerChannel;
 
 const ROUND_INTERVAL_MS = 55_000;
@@ -36,7 +36,7 @@ const PEERS_PER_ROUND = 3;
 const COMPARISON_TTL_MS = 3 * 60_000;
 /** How many comparisons we want before we judge our clock. A single peer could itself be wrong. */
 const COMPARISONS_MIN = 2;
-const TIMEOUT_MS = 3000;
+const REQUEST_TIMEOUT_MS = 3000;
 /**
  * We report a problem if our clock is off by more than this. We also ignore an answer that takes
  * this long, because its delay would distort the comparison.
@@ -159,7 +159,7 @@ export class ClockComparison {
   #requestTime({ id, name, address }: MemberView): void {
     const { messages, clock, view } = this.#deps;
     const sentMs = clock.nowMs();
-    messages.request(CLOCK_CHANNEL, address, { by: view().id }, TIMEOUT_MS, (answer) => {
+    messages.request(CLOCK_CHANNEL, address, { by: view().id }, REQUEST_TIMEOUT_MS, (answer) => {
       this.unanswered.delete(name);
       // A string is an error. A different id means that another agent now has this address.
       if (typeof answer === 'string' || answer.by !== id) {

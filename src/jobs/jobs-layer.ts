@@ -17,7 +17,7 @@ export interface JobsLayer {
   readonly clocks: ClockComparison;
 }
 
-export function createJobsLayer({ core }: Components, started: Notifier): JobsLayer {
+export function createJobsLayer({ core }: Components, startNotifier: Notifier): JobsLayer {
   const { context, keys, lockHistory, recorder } = core;
   const clocks = new ClockComparison({ ...context, messages: keys.messages });
   const jobs = new PeriodicJobs({
@@ -27,7 +27,7 @@ export function createJobsLayer({ core }: Components, started: Notifier): JobsLa
   });
   // `onLockLost` emits `job-failed` synchronously. We delay subscribing until the layers start, so
   // that the listeners added before then get `lock-lost` first, and `job-failed` second.
-  started.subscribe(() =>
+  startNotifier.subscribe(() =>
     recorder.subscribe(({ type, member, lock, slot, token }) => {
       if (type === 'lock-lost') jobs.onLockLost(member, lock!, slot!, token!);
     }),

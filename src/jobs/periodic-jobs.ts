@@ -42,7 +42,7 @@ export interface PeriodicJobsDependencies
  */
 const CLOCK_TOLERANCE_MS_MIN = 60_000;
 /** If a program exits just as it gets the lock, its host gives the period back within this time. */
-const GIVE_BACK_MS = 1000;
+const GIVE_BACK_WITHIN_MS = 1000;
 /** How long a stopping agent waits for the voters to confirm that its jobs' locks are free. */
 const RELEASE_WAIT_MS_MAX = 2000;
 const RELEASE_POLL_MS = 20;
@@ -292,7 +292,7 @@ export class PeriodicJobs {
       (hasAlreadyRun(last.period, period, wallClockMs / 1000) ||
         isRescheduledRun(last, period, previousAtS))
     ) {
-      const holder = this.#recentHolderOf(lock, last, GIVE_BACK_MS);
+      const holder = this.#recentHolderOf(lock, last, GIVE_BACK_WITHIN_MS);
       if (holder !== null) {
         return { reason: `${holder} is starting the job with the lock ${lock}`, cause: 'deciding' };
       }
@@ -367,8 +367,8 @@ export class PeriodicJobs {
     const entries = view().entries('period');
     if (entries.length + this.#pendingWrites.size < jobsMax) return null;
     const nowS = clock.wallClockMs(clock.nowMs()) / 1000;
-    const newestS = Math.max(period.startS, this.#newestSettledStartS());
-    const unexpired = entries.filter(({ untilS }) => untilS > Math.min(nowS, newestS));
+    const newestStartS = Math.max(period.startS, this.#newestSettledStartS());
+    const unexpired = entries.filter(({ untilS }) => untilS > Math.min(nowS, newestStartS));
     if (unexpired.length + this.#pendingWrites.size < jobsMax) return null;
     if (unexpired.some(({ name, untilS }) => name === lock && untilS > nowS)) return null;
     if (token !== null && this.#isCommitted(lock, token)) return null;

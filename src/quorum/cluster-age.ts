@@ -12,7 +12,7 @@
 
 import { CLOCK_RESOLUTION_MS } from '../base/pure/timings.ts';
 
-export const ESTABLISHED_MS = 600_000;
+export const ESTABLISHED_AGE_MS = 600_000;
 
 export interface StoredAge {
   readonly ms: number;
@@ -21,14 +21,14 @@ export interface StoredAge {
 }
 
 export function isEstablished(ageMs: number): boolean {
-  return ageMs >= ESTABLISHED_MS;
+  return ageMs >= ESTABLISHED_AGE_MS;
 }
 
 export class ClusterAge {
   #ageMs: number;
   /** The Unix time at which the age was last advanced, or null if it never was. */
   #atWallMs: number | null;
-  #lastAdvance: { readonly now: number; readonly bootMs: number } | null = null;
+  #clocksAtLastAdvance: { readonly now: number; readonly bootMs: number } | null = null;
 
   constructor(stored: StoredAge | null) {
     this.#ageMs = stored?.ms ?? 0;
@@ -36,7 +36,7 @@ export class ClusterAge {
   }
 
   get ms(): number {
-    return Math.min(Math.floor(this.#ageMs), ESTABLISHED_MS);
+    return Math.min(Math.floor(this.#ageMs), ESTABLISHED_AGE_MS);
   }
 
   get stored(): StoredAge {
@@ -46,14 +46,14 @@ export class ClusterAge {
   /** Adds the time since the previous call. The first call adds the agent's downtime instead. */
   advance(now: number, bootMs: number, wallMs: number): void {
     if (isEstablished(this.#ageMs)) return;
-    const last = this.#lastAdvance;
+    const last = this.#clocksAtLastAdvance;
     // The monotonic clock stands still during a suspend, so we also consult the coarser uptime,
     // which keeps running.
     this.#ageMs +=
       last === null
         ? this.#downtimeMs(wallMs)
         : Math.max(now - last.now, bootMs - last.bootMs - CLOCK_RESOLUTION_MS);
-    this.#lastAdvance = { now, bootMs };
+    this.#clocksAtLastAdvance = { now, bootMs };
     this.#atWallMs = wallMs;
   }
 
@@ -63,7 +63,7 @@ export class ClusterAge {
    */
   #downtimeMs(wallMs: number): number {
     const ms = wallMs - (this.#atWallMs ?? wallMs);
-    return ms >= 0 ? ms : ESTABLISHED_MS;
+    return ms >= 0 ? ms : ESTABLISHED_AGE_MS;
   }
 
   /** Raises our count to `ms`, an age that another member has reported. */

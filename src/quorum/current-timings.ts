@@ -16,7 +16,7 @@ import type { Member } from '../membership/index.ts';
 import type { LocalNode } from './local-node.ts';
 
 /** The key under which voters gossip their profile, for hosts that have no cluster state. */
-export const PROFILE = 'profile';
+export const PROFILE_GOSSIP_KEY = 'profile';
 
 export class CurrentTimings implements Timings {
   readonly #self: LocalNode;
@@ -34,7 +34,7 @@ export class CurrentTimings implements Timings {
    * profile, and suspect hosts too early.
    */
   adoptLongerProfile({ values, isLive }: Member): void {
-    const memberProfile = values.get(PROFILE);
+    const memberProfile = values.get(PROFILE_GOSSIP_KEY);
     if (
       isLive &&
       isProfileName(memberProfile) &&

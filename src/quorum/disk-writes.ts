@@ -8,7 +8,7 @@
 import type { Continuation, Step } from './step.ts';
 
 /** With this many continuations waiting, we consider the disk behind, or even hung. */
-const WAITING_MAX = 1000;
+const DISK_BEHIND_THRESHOLD = 1000;
 
 export class DiskWrites {
   /**
@@ -55,7 +55,7 @@ export class DiskWrites {
   }
 
   get isBehind(): boolean {
-    return this.#waiting.length >= WAITING_MAX;
+    return this.#waiting.length >= DISK_BEHIND_THRESHOLD;
   }
 
   /** Requests a write, and runs `continuation` once it has finished. */

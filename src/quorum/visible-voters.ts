@@ -13,7 +13,7 @@ import type { Member, MemberList } from '../membership/index.ts';
 import { FENCED } from './operator/index.ts';
 
 /** The key under which a voter gossips the number of voters. */
-export const VOTER_COUNT = 'voter-count';
+export const VOTER_COUNT_KEY = 'voter-count';
 
 export class VisibleVoters {
   readonly #list: MemberList;
@@ -41,10 +41,10 @@ export class VisibleVoters {
     // After a restart, the list can have several processes with one name.
     const voter = this.#list.named(name).find(isWorkingVoter);
     if (voter === undefined) this.#countByVoter.delete(name);
-    else this.#countByVoter.set(name, Number(voter.values.get(VOTER_COUNT)));
+    else this.#countByVoter.set(name, Number(voter.values.get(VOTER_COUNT_KEY)));
   }
 }
 
 function isWorkingVoter({ isLive, values }: Member): boolean {
-  return isLive && values.get(VOTER_COUNT) !== undefined && values.get(FENCED) === undefined;
+  return isLive && values.get(VOTER_COUNT_KEY) !== undefined && values.get(FENCED) === undefined;
 }

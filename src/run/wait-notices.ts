@@ -7,7 +7,7 @@ import { escapeText, type Io } from '../cli/output.ts';
  * How long we hold back the notice for a wait that should be brief. Otherwise cron would send an
  * email for every run.
  */
-const BRIEF_WAIT_MS = 1000;
+const NOTICE_DELAY_MS = 1000;
 
 /** Prints why the command has to wait, whenever the reason changes. */
 export class WaitNotices {
@@ -28,7 +28,7 @@ export class WaitNotices {
    * only if it still applies after `NOTICE_DELAY_MS`. `plainHint` is used if `reason` is a string.
    * A `Failure` has its own hint.
    */
-  report(reason: string | Failure, isBrief: boolean, plainHint = ''): void {
+  report(reason: string | Failure, isLikelyBrief: boolean, plainHint = ''): void {
     const isFailure = reason instanceof Failure;
     const message = isFailure ? reason.message : reason;
     // An error's details can change while an agent starts, so compare only its first line.
@@ -45,7 +45,7 @@ export class WaitNotices {
         `quorate: waiting: ${message.split('\n').map(escapeText).join('\n')}\n${hintLine}`,
       );
     };
-    if (isBrief) this.#timer = setTimeout(print, BRIEF_WAIT_MS);
+    if (isLikelyBrief) this.#timer = setTimeout(print, NOTICE_DELAY_MS);
     else print();
   }
 

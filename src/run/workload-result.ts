@@ -25,7 +25,7 @@ export type RunResult =
 export type Stopped = Extract<RunResult, { kind: 'stopped' }>;
 
 /** What has happened to the work so far. The supervisor fills this in for `finalResult`. */
-export interface Ending {
+export interface WorkEndState {
   /** How and when the command's main process ended. Its other processes may still be running. */
   exit: { readonly end: ChildEnd; readonly at: Instant } | null;
   /**
@@ -47,7 +47,7 @@ export interface Ending {
  */
 export function finalResult(
   end: ChildEnd,
-  { stopped, wasAskedToExit, leftovers }: Ending,
+  { stopped, wasAskedToExit, leftovers }: WorkEndState,
 ): RunResult {
   if (stopped !== null && !wasAskedToExit) return stopped;
   return { kind: 'ended', end, ...(leftovers && { killed: leftovers }) };

@@ -49,7 +49,7 @@ export class ServiceEntry {
   readonly name: string;
   readonly #deps: EntryDependencies;
   /** The result of `readStamp` when we last read the file. Null makes the next scan read it. */
-  #stamp: string | null = null;
+  #fileStamp: string | null = null;
   /** The file's contents, or null if it is invalid or we haven't read it yet. */
   #file: ServiceFile | null = null;
   #verdict: Verdict = { kind: 'unchecked' };
@@ -94,7 +94,7 @@ export class ServiceEntry {
   }
 
   #mustRead(): boolean {
-    if (this.#stamp !== readStamp(this.name)) return true;
+    if (this.#fileStamp !== readStamp(this.name)) return true;
     if (this.#verdict.kind === 'refused' && performance.now() >= this.#recheckAtMs) return true;
 
     // A systemd drop-in ties the unit to its lease (systemd/drop-ins.ts). Without it, systemd could
@@ -112,7 +112,7 @@ export class ServiceEntry {
 
   /** Reads and validates the file. Returns null if it is gone, or if we had to refuse it. */
   read(): ServiceFile | null {
-    this.#stamp = readStamp(this.name);
+    this.#fileStamp = readStamp(this.name);
     this.#recheckAtMs = performance.now() + RECHECK_INTERVAL_MS;
     try {
       const file = readServiceFile(serviceFilePath(this.name));
@@ -135,7 +135,7 @@ export class ServiceEntry {
 
   /** Makes the next scan read the file, even if it hasn't changed. */
   markUnread(): void {
-    this.#stamp = null;
+    this.#fileStamp = null;
   }
 
   /**

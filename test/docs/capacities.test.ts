@@ -34,7 +34,7 @@ test('the table of capacities agrees with the source', () => {
     ],
     "Jobs, before a new one can't run": [
       NAMESPACES.period.countMax,
-      constant('jobs/job-routes.ts', 'PROGRAM_JOBS_MAX'),
+      constant('jobs/job-routes.ts', 'UNPRIVILEGED_JOBS_MAX'),
     ],
     "Characters in a library job's name": [
       LIMITS.nameLengthMax - nameOfReportLock('', 'missed').length,
@@ -45,7 +45,7 @@ test('the table of capacities agrees with the source', () => {
     'Tag changes per second, except renewals and removals': [
       tagBudget('CHANGES_PER_SECOND'),
       tagBudget('TOKENS_MAX'),
-      tagBudget('TOKENS_MAX') - tagBudget('RESERVED_FOR_ADMINS'),
+      tagBudget('TOKENS_MAX') - tagBudget('TOKENS_RESERVED_FOR_ADMINS'),
     ],
     'Hosts on the status screen': [constant('monitor/commands/status/screen.ts', 'HOSTS_MAX')],
     "Items in an agent's metrics": [

@@ -26,7 +26,7 @@ import {
 } from '../../src/quorum/index.ts';
 import { CLUSTER, helloFrom } from '../simulator/script/raw-peer.ts';
 import { messagesByKind, someAddress, someInfo } from '../support/data/arbitraries.ts';
-import { envelopesOf, plausibleMessages } from '../support/data/plausible-messages.ts';
+import { plausibleEnvelopes, plausibleMessages } from '../support/data/plausible-messages.ts';
 
 const SELF = nodeId('01'.repeat(16));
 const NONCE = runNonce('ab'.repeat(16));
@@ -67,7 +67,7 @@ const CLUSTER_STATES = [[SELF], ids.slice(0, 3)].map((voters) =>
     7,
   ),
 );
-const someEnvelope = envelopesOf(
+const someEnvelope = plausibleEnvelopes(
   fc.oneof(
     { weight: 3, arbitrary: someMessage },
     { weight: 4, arbitrary: plausibleMessages(ids, someIncarnation, CLUSTER_STATES[1]!) },

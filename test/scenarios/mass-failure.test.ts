@@ -2,7 +2,7 @@
 // exist in the stored cluster state, so they are silent from the start.
 
 import { expect, test } from 'vitest';
-import { ENDED_MAX, genesis, nodeId, type Session } from '../../src/quorum/index.ts';
+import { ENDED_SESSIONS_MAX, genesis, nodeId, type Session } from '../../src/quorum/index.ts';
 import {
   hexIdOf,
   INVENTED_MEMBERS,
@@ -37,7 +37,7 @@ test('a crash is reported although the cluster state is full of ended sessions',
   tags: 'slow',
 }, () => {
   const victim = sessionFor(5000);
-  const earlier = sessionsFrom(1000, ENDED_MAX, { end: 'stopped', endVersion: 1 });
+  const earlier = sessionsFrom(1000, ENDED_SESSIONS_MAX, { end: 'stopped', endVersion: 1 });
   const { cluster, member } = startWith([...earlier, victim]);
   cluster.pass(8000);
   expectFailed(member, [victim]);

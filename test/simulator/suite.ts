@@ -80,9 +80,9 @@ export async function runSuite(
   if (parts.includes('graphs')) await playGraphs(workers, recordResult);
   if (parts.includes('stories')) await exploreStories(budget.seed, workers, recordResult);
   if (parts.includes('seeds')) await playRandomSeeds(budget, workers, recordResult);
-  const failed = results.filter((isOk) => !isOk).length;
-  print(`simulation: ${results.length - failed} passed, ${failed} failed`);
-  return failed === 0;
+  const failedCount = results.filter((isOk) => !isOk).length;
+  print(`simulation: ${results.length - failedCount} passed, ${failedCount} failed`);
+  return failedCount === 0;
 }
 
 type RecordResult = (isOk: boolean, lines: readonly string[]) => void;

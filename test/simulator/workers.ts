@@ -62,12 +62,12 @@ export class WorkerPool {
     runs: number,
     deadlineMs = Number.POSITIVE_INFINITY,
   ): Promise<SeedTotals> {
-    let next = 0;
+    let startedCount = 0;
     let totals: SeedTotals = { runs: 0, virtualMs: 0, faultCount: 0, problem: [] };
     const playUntilDone = async (): Promise<void> => {
-      while (next < runs && Date.now() < deadlineMs && totals.problem.length === 0) {
-        const seed = settings.seed + next;
-        next += 1;
+      while (startedCount < runs && Date.now() < deadlineMs && totals.problem.length === 0) {
+        const seed = settings.seed + startedCount;
+        startedCount += 1;
         const seedResult = await this.runTask('playSeed', { ...settings, seed });
         totals = addTotals(totals, seedResult);
       }

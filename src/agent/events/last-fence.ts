@@ -25,10 +25,10 @@ export class LastFence {
   /** Processes an event. Pass events in order, beginning with those of earlier runs. */
   track(event: LoggedEvent): void {
     const { id, type, member, occurredAt } = event;
-    const wasKilled =
+    const hasRunEndedWithLease =
       this.#leaseStartEvent !== null && runOf(this.#leaseStartEvent.id) !== runOf(id);
     const isCleanExit = type === 'member-stopped' || type === 'member-left';
-    if (type === 'fenced' || wasKilled) {
+    if (type === 'fenced' || hasRunEndedWithLease) {
       this.#timeMs = Date.parse(occurredAt);
       this.#leaseStartEvent = null;
     }

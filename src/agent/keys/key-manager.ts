@@ -68,7 +68,7 @@ export class KeyManager {
    * have switched keys since, `requestKey` may have leaked and `key` may come from an attacker, so
    * we ignore `key`.
    */
-  async receive(key: Key, receivedUnder: Key): Promise<void> {
+  async receive(key: Key, requestKey: Key): Promise<void> {
     await this.#update((keyring) => {
       if (keyring.pending !== undefined) {
         const id = keyIdText(keyring.pending.id);
@@ -77,7 +77,7 @@ export class KeyManager {
           `finish it as in: quorate help security. Or, on each host: quorate key drop ${id}`,
         );
       }
-      if (keyring.first.key !== receivedUnder) return keyring;
+      if (keyring.first.key !== requestKey) return keyring;
       // If an operator has replaced a key by hand, the old key may have leaked. Drop the old key
       // first, or an attacker could use it to ask us for the new key.
       const { replacedByHand } = keyring;

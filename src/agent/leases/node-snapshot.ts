@@ -72,8 +72,8 @@ export class NodeSnapshot {
    * holder that it allows. Work under `--leader` uses the agent's own slot of the leader lock.
    */
   slotOf(client: RegisteredClient): HeldLockView | null {
-    const request = client.scope === 'leader' ? LEADER_REQUEST : client.requestNumber;
-    return request === null ? null : this.slotForRequest(request);
+    const requestNumber = client.scope === 'leader' ? LEADER_REQUEST : client.requestNumber;
+    return requestNumber === null ? null : this.slotForRequest(requestNumber);
   }
 
   /**
@@ -85,8 +85,8 @@ export class NodeSnapshot {
   }
 
   /** Returns the lock slot that this host holds for the request with this number, or null. */
-  slotForRequest(request: number): HeldLockView | null {
-    if (this.#frozenSlots !== null) return this.#frozenSlots.get(request) ?? null;
-    return this.#view().heldFor(request, this.#clock.nowMs(), this.#clock.bootMs());
+  slotForRequest(requestNumber: number): HeldLockView | null {
+    if (this.#frozenSlots !== null) return this.#frozenSlots.get(requestNumber) ?? null;
+    return this.#view().heldFor(requestNumber, this.#clock.nowMs(), this.#clock.bootMs());
   }
 }

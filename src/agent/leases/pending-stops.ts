@@ -10,7 +10,7 @@ import type { MonotonicMs } from '../../quorum/index.ts';
  * A stop is overdue after its time limit, `stopMs`, plus this margin. A busy host can be slow to
  * report a kill, and a false `fence-failed` may lead an operator to reboot the host.
  */
-const REPORT_GRACE_MS = 1000;
+const OVERDUE_MARGIN_MS = 1000;
 
 interface PendingStop {
   readonly dueAt: number;
@@ -28,7 +28,7 @@ export class PendingStops {
   }
 
   add(now: MonotonicMs, stopMs: number, onEnded: (areDead: boolean) => void): void {
-    this.#stops.push({ dueAt: now + stopMs + REPORT_GRACE_MS, onEnded, isOverdue: false });
+    this.#stops.push({ dueAt: now + stopMs + OVERDUE_MARGIN_MS, onEnded, isOverdue: false });
   }
 
   /**

@@ -37,7 +37,7 @@ export function readableLine(json: string, isColored: boolean): string {
  * Returns the line as JSON, for a file or pipe. Someone may later print the log on a terminal, so
  * we escape the unsafe characters that JSON.stringify leaves alone, such as U+0080 to U+009F.
  */
-export function sanitizedLine(json: string): string {
+export function escapedJsonLine(json: string): string {
   return `${escapeText(json.trimEnd())}\n`;
 }
 

@@ -4,7 +4,7 @@
 
 import { isIP } from 'node:net';
 import { OperationalError } from '../../base/errors.ts';
-import type { WrongAddress } from '../../membership/index.ts';
+import type { WrongAddressEvidence } from '../../membership/index.ts';
 import { type Address, hostOf } from '../../quorum/index.ts';
 import { isLoopbackHost } from '../../settings/endpoint.ts';
 import type { Problem } from '../context.ts';
@@ -21,7 +21,7 @@ export interface AddressWatchDependencies {
   readonly seeds: readonly string[];
   readonly advertised: () => Address;
   /** Returns a peer's complaint that it can't reach our address, or null if there is none. */
-  readonly wrongAddress: () => WrongAddress | null;
+  readonly wrongAddress: () => WrongAddressEvidence | null;
   readonly interfaceOf: (address: Address) => string | null;
   readonly hasAddress: (address: Address) => Promise<boolean>;
   readonly isSourceToSeeds: (address: Address) => Promise<boolean>;
@@ -172,27 +172,27 @@ export class LinkWatch {
    * Checks the link of our IP address `host`. If the link is up, returns `otherProblems` unchanged.
    * If it is down, adds a `no-carrier` problem and removes the problems in `UNREACHABLE_CODES`.
    */
-  problems(host: string, others: readonly Problem[]): readonly Problem[] {
+  problems(host: string, otherProblems: readonly Problem[]): readonly Problem[] {
     // On Linux all addresses in 127.0.0.0/8 work, but only 127.0.0.1 is listed.
-    if (isLoopbackHost(host)) return others;
+    if (isLoopbackHost(host)) return otherProblems;
     // Listing the interfaces is slow on a host with many containers. So once we have looked up this
     // address, we only look again if members are unreachable.
-    const hasSymptoms = others.some(({ code }) => UNREACHABLE_CODES.has(code));
-    if (host === this.#lastCheckedHost && !hasSymptoms) return others;
+    const hasSymptoms = otherProblems.some(({ code }) => UNREACHABLE_CODES.has(code));
+    if (host === this.#lastCheckedHost && !hasSymptoms) return otherProblems;
     this.#lastCheckedHost = host;
     const interfaces = this.#interfaces();
     this.#interfaceName =
       interfaces.find((address) => address.host === host)?.interfaceName ?? this.#interfaceName;
     const name = this.#interfaceName;
-    if (interfaces.some(({ interfaceName }) => interfaceName === name)) return others;
+    if (interfaces.some(({ interfaceName }) => interfaceName === name)) return otherProblems;
     // We have never seen this address on an interface, and aren't bound to it. So we assume that it
     // belongs to a NAT router, whose link we can't check.
-    if (name === null && host !== this.#boundHost) return others;
+    if (name === null && host !== this.#boundHost) return otherProblems;
     const problem: Problem = {
       code: 'no-carrier',
       message: `${name ?? 'the interface'} is down, has no carrier, or has lost its address: nobody can reach this agent at ${host}`,
       hint: 'check the cable, the virtual switch, the VPN or DHCP: ip -brief address',
     };
-    return [problem, ...others.filter(({ code }) => !UNREACHABLE_CODES.has(code))];
+    return [problem, ...otherProblems.filter(({ code }) => !UNREACHABLE_CODES.has(code))];
   }
 }

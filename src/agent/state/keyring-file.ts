@@ -8,7 +8,7 @@ import { dirname, join, resolve } from 'node:path';
 import { describeErrno, errnoOf, OperationalError } from '../../base/errors.ts';
 import { Key, Keyring, keyIdText } from '../../network/encryption/index.ts';
 import { makeDirectories } from './directory.ts';
-import { replaceDurably, SYSTEM_FILES } from './store.ts';
+import { replaceDurably, SYSTEM_FILE_CALLS } from './store.ts';
 
 /**
  * The name of the keyring in the state directory. It doesn't end in `.json`, so that `rm
@@ -77,7 +77,7 @@ export function readKeyring(path: string): Keyring | null {
 export async function writeKeyring(stateDir: string, keyring: Keyring): Promise<void> {
   const path = keyringPath(stateDir);
   try {
-    await replaceDurably(SYSTEM_FILES, path, keyring.toText());
+    await replaceDurably(SYSTEM_FILE_CALLS, path, keyring.toText());
   } catch (thrown) {
     throw new OperationalError(
       'state-unwritable',

@@ -6,7 +6,7 @@ export const CHANGES_PER_SECOND = 5;
 /** How many tokens the bucket holds. Each change costs one. */
 const TOKENS_MAX = 15;
 /** Tokens that only admins can spend, so that a runaway application can't lock the operator out. */
-const RESERVED_FOR_ADMINS = 5;
+const TOKENS_RESERVED_FOR_ADMINS = 5;
 
 export class ChangeBudget {
   #tokens = TOKENS_MAX;
@@ -17,7 +17,7 @@ export class ChangeBudget {
     const newTokens = ((nowMs - this.#refilledAtMs) / 1000) * CHANGES_PER_SECOND;
     this.#tokens = Math.min(TOKENS_MAX, this.#tokens + newTokens);
     this.#refilledAtMs = nowMs;
-    if (this.#tokens - 1 < (isAdmin ? 0 : RESERVED_FOR_ADMINS)) return false;
+    if (this.#tokens - 1 < (isAdmin ? 0 : TOKENS_RESERVED_FOR_ADMINS)) return false;
     this.#tokens -= 1;
     return true;
   }

@@ -6,7 +6,7 @@ import { describeErrno, errnoOf, OperationalError } from '../../base/errors.ts';
 import { list, object, text } from '../../base/schema.ts';
 import { TAG_LIMITS, validateTagList } from '../../membership/index.ts';
 import type { Logger } from '../log/log.ts';
-import { replaceDurably, SYSTEM_FILES } from '../state/store.ts';
+import { replaceDurably, SYSTEM_FILE_CALLS } from '../state/store.ts';
 import type { TagEntry } from './precedence.ts';
 
 const schema = list(
@@ -48,7 +48,7 @@ export class TagFile {
     const json = `${JSON.stringify(tags.map(({ name, value }) => ({ name, value })))}\n`;
     try {
       // If the disk is full, this fails. store.ts keeps spare space, but only for the state file.
-      await replaceDurably(SYSTEM_FILES, this.#path, json);
+      await replaceDurably(SYSTEM_FILE_CALLS, this.#path, json);
     } catch (thrown) {
       const message = `the tags cannot be saved in ${this.#path}: ${describeErrno(thrown)}`;
       throw new OperationalError(

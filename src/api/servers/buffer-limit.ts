@@ -20,7 +20,7 @@ export class BufferLimit {
   readonly #bytesMax: number;
   /** The buffers that count against the limit, by the key passed to `hold`, oldest first. */
   readonly #buffers = new Map<object, HeldBuffer>();
-  #bytes = 0;
+  #heldBytes = 0;
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
@@ -50,14 +50,14 @@ export class BufferLimit {
   #add(key: object, bytes: number): HeldBuffer {
     const buffer: HeldBuffer = { bytes, holds: new Set() };
     this.#buffers.set(key, buffer);
-    this.#bytes += bytes;
+    this.#heldBytes += bytes;
     return buffer;
   }
 
   #forget(key: object, buffer: HeldBuffer): void {
     if (this.#buffers.get(key) !== buffer) return;
     this.#buffers.delete(key);
-    this.#bytes -= buffer.bytes;
+    this.#heldBytes -= buffer.bytes;
   }
 
   /**
@@ -66,7 +66,7 @@ export class BufferLimit {
    */
   #makeRoom(): void {
     for (const [key, buffer] of this.#buffers) {
-      if (this.#bytes <= this.#bytesMax || this.#buffers.size === 1) return;
+      if (this.#heldBytes <= this.#bytesMax || this.#buffers.size === 1) return;
       this.#forget(key, buffer);
       for (const { connection } of buffer.holds) connection.destroy();
     }

@@ -167,10 +167,10 @@ export class ParseQueue {
   #scheduleTurn(): void {
     if (this.#isTurnScheduled) return;
     this.#isTurnScheduled = true;
-    setImmediate(this.#takeTurn);
+    setImmediate(this.#parseQueuedSlices);
   }
 
-  readonly #takeTurn = (): void => {
+  readonly #parseQueuedSlices = (): void => {
     const endsAtMs = performance.now() + PARSE_MS_PER_TURN;
     // A connection that has more input adds itself again, and this loop then comes back to it.
     for (const connection of this.#waiting) {

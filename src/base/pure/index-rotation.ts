@@ -13,10 +13,10 @@ export class IndexRotation {
   readonly #before: Uint16Array;
   #size = 0;
 
-  constructor(bound: number) {
-    assert(bound < 2 ** 16, 'a node fits in 16 bits');
-    this.#after = new Uint16Array(bound + 1);
-    this.#before = new Uint16Array(bound + 1);
+  constructor(indexCount: number) {
+    assert(indexCount < 2 ** 16, 'a node fits in 16 bits');
+    this.#after = new Uint16Array(indexCount + 1);
+    this.#before = new Uint16Array(indexCount + 1);
   }
 
   get size(): number {

@@ -1,7 +1,7 @@
 // Edits one setting in a settings file for `quorate up`, preserving comments and everything else.
 
 /** Matches a boolean, a string, or a list of strings that may span several lines. */
-const VALUE = String.raw`(?:true|false|"[^"\n]*"|'[^'\n]*'|\[(?:\s|,|#.*|"[^"\n]*"|'[^'\n]*')*\])`;
+const TOML_VALUE_PATTERN = String.raw`(?:true|false|"[^"\n]*"|'[^'\n]*'|\[(?:\s|,|#.*|"[^"\n]*"|'[^'\n]*')*\])`;
 /** Matches the header of a table, such as `[tags]` or `[[hook]]`. */
 const TABLE_HEADER = /^[ \t]*\[\[?[ \t]*["']?[\w.-]+["']?[ \t]*\]/m;
 
@@ -21,7 +21,7 @@ export function withSetting(toml: string, name: string, value: string | readonly
   const settings = toml.slice(0, tablesStart);
   const tables = toml.slice(tablesStart);
   for (const prefix of ['', '#\\s*']) {
-    const pattern = new RegExp(`^${prefix}${name}[ \\t]*=[ \\t]*${VALUE}`, 'm');
+    const pattern = new RegExp(`^${prefix}${name}[ \\t]*=[ \\t]*${TOML_VALUE_PATTERN}`, 'm');
     if (pattern.test(settings)) return settings.replace(pattern, () => line) + tables;
   }
   return `${line}\n${toml}`;

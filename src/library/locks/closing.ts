@@ -127,8 +127,11 @@ export class Closing {
     this.#startSecondPhaseIfJobsEnded();
 
     const jobsTimeoutMs = this.#runningJobCount === 0 ? 0 : undisturbedMsOf(this.#longestGraceMs);
-    const leftMs = jobsTimeoutMs + this.#longestGraceMs - EXPLAIN_CLOSE_AFTER_MS;
-    const explainTimer = setTimeout(() => this.#explainWait(leftMs), EXPLAIN_CLOSE_AFTER_MS);
+    const leftAfterExplainingMs = jobsTimeoutMs + this.#longestGraceMs - EXPLAIN_CLOSE_AFTER_MS;
+    const explainTimer = setTimeout(
+      () => this.#explainWait(leftAfterExplainingMs),
+      EXPLAIN_CLOSE_AFTER_MS,
+    );
     if (this.#phase === 'finishing-jobs') {
       await waitAtMost(jobsTimeoutMs, untilAborted(this.#stopAll.signal));
       this.#startSecondPhase();

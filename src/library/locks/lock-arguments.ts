@@ -19,7 +19,7 @@ const USAGE =
 /**
  * Checks the arguments of a method that takes a callback, and throws a TypeError if one is wrong.
  */
-export function checkUsage(
+export function checkCallbackArguments(
   name: string,
   callback: unknown,
   options: unknown,

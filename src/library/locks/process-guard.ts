@@ -49,7 +49,7 @@ const MESSAGES = {
 };
 
 /** Extending the deadline by less than this isn't worth a message to the guard. */
-const NEGLIGIBLE_MS = 20;
+const NEGLIGIBLE_EXTENSION_MS = 20;
 
 class ProcessGuard {
   readonly #deadlines = new Map<GuardedLock, KillDeadline>();
@@ -122,7 +122,10 @@ class ProcessGuard {
   /** Sends the earliest deadline to the guard, unless it is the same or only negligibly later. */
   #updateGuard(): void {
     const killsAtMs = this.#earliestDeadline()?.[1].killsAtMs ?? Number.POSITIVE_INFINITY;
-    if (killsAtMs < this.#sentDeadlineMs || killsAtMs > this.#sentDeadlineMs + NEGLIGIBLE_MS) {
+    if (
+      killsAtMs < this.#sentDeadlineMs ||
+      killsAtMs > this.#sentDeadlineMs + NEGLIGIBLE_EXTENSION_MS
+    ) {
       this.#guard?.sendDeadline();
     }
   }

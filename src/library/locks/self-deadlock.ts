@@ -23,12 +23,12 @@ const reportedLocks = new WeakSet<object>();
  * call the returned function when the wait is over.
  */
 export function watchForSelfDeadlock(name: string, slots: number): () => void {
-  const holders = [...obtainedLocks].filter((lock) => lock.name === name);
-  if (holders.length < slots) return () => {};
+  const heldLocks = [...obtainedLocks].filter((lock) => lock.name === name);
+  if (heldLocks.length < slots) return () => {};
 
   const timer = setTimeout(() => {
-    if (holders.some((lock) => !obtainedLocks.has(lock) || reportedLocks.has(lock))) return;
-    for (const lock of holders) reportedLocks.add(lock);
+    if (heldLocks.some((lock) => !obtainedLocks.has(lock) || reportedLocks.has(lock))) return;
+    for (const lock of heldLocks) reportedLocks.add(lock);
     process.emitWarning(
       `the program has waited ${WARN_AFTER_MS / 1000} s for the lock ${name}, which it holds itself`,
       {

@@ -19,7 +19,7 @@ import {
   type ScheduleOptions,
 } from '../cluster.ts';
 import type { Closing } from '../locks/closing.ts';
-import { checkUsage, SCHEDULE_OPTIONS } from '../locks/lock-arguments.ts';
+import { checkCallbackArguments, SCHEDULE_OPTIONS } from '../locks/lock-arguments.ts';
 import type { LockRequester } from '../locks/lock-requester.ts';
 import {
   type LastScheduledRun,
@@ -62,7 +62,7 @@ export class Scheduler {
     options: ScheduleOptions,
   ): ScheduledJob {
     // Check now, or a bad name or missing permission would go unnoticed until the job is due.
-    checkUsage(name, callback, options, SCHEDULE_OPTIONS, []);
+    checkCallbackArguments(name, callback, options, SCHEDULE_OPTIONS, []);
     const { timeZone = 'UTC', catchUpMs, onError, ...terms } = options;
     this.#deps.requester.check(name, terms);
     this.#checkName(name);
@@ -210,7 +210,7 @@ class Job {
     const startTimeout = new StartTimeout(untilMs, this.#definition.stop);
     let result: ObtainResult;
     try {
-      result = await this.#obtainFor(tick, startTimeout.cancelWait);
+      result = await this.#obtainLockFor(tick, startTimeout.cancelWait);
     } catch (error) {
       return startTimeout.hasExpired ? { kind: 'too-late' } : { kind: 'not-started', error };
     } finally {
@@ -233,7 +233,7 @@ class Job {
     }
   }
 
-  #obtainFor(tick: Date, cancelWait: AbortSignal): Promise<ObtainResult> {
+  #obtainLockFor(tick: Date, cancelWait: AbortSignal): Promise<ObtainResult> {
     const { name, timetable, terms } = this.#definition;
     const atMs = tick.getTime();
     const options = {

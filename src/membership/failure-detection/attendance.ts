@@ -227,8 +227,8 @@ export class Attendance {
  * Returns a limit on our calls to absent members, which starts at two and grows with each quiet
  * turn. Few calls suffice at first: nearly everybody is absent, so almost any call finds somebody.
  */
-function callLimitByTurn(turns: number, quietTurns: number): number {
-  return Math.ceil(turns / 2) * quietTurns + 1;
+function callLimitByTurn(turnCount: number, quietTurns: number): number {
+  return Math.ceil(turnCount / 2) * quietTurns + 1;
 }
 
 /**

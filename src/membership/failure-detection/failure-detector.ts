@@ -59,7 +59,7 @@ export const FOLLOW_UP_PROBES = 4;
 const PAUSE_THRESHOLD_MS = 250;
 
 /** What a peer has told us about a member. */
-interface Report {
+interface PeerReport {
   readonly reporter: Member;
   readonly member: Member;
   readonly entry: DigestEntry;
@@ -135,8 +135,8 @@ export class FailureDetector {
 
   phiOf(member: Member, now: MonotonicMs): number {
     const { suspicion, misses } = member.probe;
-    const ofMisses = this.#phi.ofMisses(suspicion?.evidence.missedProbes ?? misses);
-    const phi = this.#phi.ofAge(this.#silenceMs(member, now)) + ofMisses;
+    const phiOfMisses = this.#phi.ofMisses(suspicion?.evidence.missedProbes ?? misses);
+    const phi = this.#phi.ofAge(this.#silenceMs(member, now)) + phiOfMisses;
     // A suspect's phi stays at the threshold or above, even if the estimates change. Only a sign of
     // life ends a suspicion.
     return suspicion === null ? phi : Math.max(phi, PHI_SUSPECT);
@@ -363,7 +363,7 @@ export class FailureDetector {
     if (member.suspectSince !== null || member.isReplaced) this.queueProbe(member);
   }
 
-  observeReport(report: Report, step: GossipStep): void {
+  observeReport(report: PeerReport, step: GossipStep): void {
     const { reporter, member, entry } = report;
     // Ignore what a member says about itself, and all reports from suspects. Otherwise, if hosts A
     // and B could send to us but not receive from us, each would keep reporting the other as alive.
@@ -378,7 +378,7 @@ export class FailureDetector {
    * heartbeat, the vouched-for answer may predate our own probes, because the doubt took time to
    * reach us.
    */
-  #observeVouch(report: Report, step: GossipStep): void {
+  #observeVouch(report: PeerReport, step: GossipStep): void {
     const { reporter, member } = report;
     const answeredAt = heartbeatSentAt(report, step.now);
     const isAccepted = this.#digests.vouches.accept(member, answeredAt, reporter, step.now);
@@ -387,7 +387,7 @@ export class FailureDetector {
   }
 
   /** Probes a live member that a peer doubts, unless we can vouch for it right away. */
-  #observePeerDoubt({ reporter, member }: Report, now: MonotonicMs): void {
+  #observePeerDoubt({ reporter, member }: PeerReport, now: MonotonicMs): void {
     const { vouches } = this.#digests;
     if (!member.isLive || vouches.tryVouch(member, reporter.info.address, now)) return;
     const { doubters, sharesPeerDoubt } = member.probe;
@@ -406,7 +406,7 @@ export class FailureDetector {
   }
 
   /** Treats a heartbeat that a peer reports as a sign of life, if it is recent enough. */
-  #observePeerHeartbeat(report: Report, step: GossipStep): void {
+  #observePeerHeartbeat(report: PeerReport, step: GossipStep): void {
     const { member, isNewer } = report;
     const sentAt = heartbeatSentAt(report, step.now);
     if (member.suspectSince === null) {
@@ -500,9 +500,9 @@ export class FailureDetector {
     if (hasNewSuspects) this.#startFollowUps(FOLLOW_UP_PROBES);
     // Each agent retries a random share of the absent members, so that each absent member gets
     // about `TRIES_PER_ABSENT` more probes in total.
-    const share = TRIES_PER_ABSENT / (1 + this.#list.liveCount);
+    const retryChance = TRIES_PER_ABSENT / (1 + this.#list.liveCount);
     for (const member of absent) {
-      if (this.#random.chance(share)) this.deferProbe(member);
+      if (this.#random.chance(retryChance)) this.deferProbe(member);
     }
   }
 
@@ -560,6 +560,6 @@ function isBeingProbed({ probe }: Member): boolean {
  * Returns when a reported heartbeat was sent. We take the earlier of two estimates, so that neither
  * a delayed packet nor an old counter passes for a sign of life.
  */
-function heartbeatSentAt({ member, entry }: Report, now: MonotonicMs): number {
+function heartbeatSentAt({ member, entry }: PeerReport, now: MonotonicMs): number {
   return Math.min(member.sentAtByCounter, now - entry.ageMs);
 }

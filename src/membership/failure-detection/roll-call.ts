@@ -49,7 +49,7 @@ const SEARCH_MS_MIN = 3000;
  * that keeps up.
  */
 const KEEPS_UP_SHARE = 0.9;
-const JOINED_ROLL_CALLS_MAX = 16;
+const REMEMBERED_ROLL_CALLS_MAX = 16;
 /**
  * We report absent members in batches, since suspecting 5,000 at once stalls a voter for 200 ms.
  */
@@ -171,19 +171,19 @@ export class RollCall {
 
   /** Returns our answer to a call, after trying to join the caller's roll call if it is newer. */
   answer(caller: Member, call: Call, echo: number, now: MonotonicMs): Roll {
-    const since = now - call.ageMs;
-    if (this.#isOutdatedBy(since)) this.#join(call.id, since, now);
+    const callerRollBeganAt = now - call.ageMs;
+    if (this.#isOutdatedBy(callerRollBeganAt)) this.#join(call.id, callerRollBeganAt, now);
     if (call.rollSize > this.#roll.size) this.#running?.attendance.observeLongerRoll(caller);
     // If our roll is still outdated, `#join` has declined: we have either joined that roll call
     // before, or are busy with an earlier one. In the second case, we tell the caller that we
     // aren't taking part.
-    if (this.#isOutdatedBy(since) && !this.#joinedRollCallIds.includes(call.id)) {
+    if (this.#isOutdatedBy(callerRollBeganAt) && !this.#joinedRollCallIds.includes(call.id)) {
       return { kind: 'roll', isTakingPart: false, ageMs: 0, present: [], echo };
     }
 
-    const wanted = new Set(call.wanted.filter((id) => this.#roll.has(id)));
-    const others = this.#latestAdditions.filter((id) => !wanted.has(id));
-    const present = [...wanted, ...others].slice(0, shortIdsMax);
+    const wantedOnOurRoll = new Set(call.wanted.filter((id) => this.#roll.has(id)));
+    const others = this.#latestAdditions.filter((id) => !wantedOnOurRoll.has(id));
+    const present = [...wantedOnOurRoll, ...others].slice(0, shortIdsMax);
     return { kind: 'roll', isTakingPart: true, ageMs: now - this.#rollBeganAt, present, echo };
   }
 
@@ -235,7 +235,7 @@ export class RollCall {
       return;
     }
     this.#self.stats.count('roll_calls');
-    this.#joinedRollCallIds = [id, ...this.#joinedRollCallIds].slice(0, JOINED_ROLL_CALLS_MAX);
+    this.#joinedRollCallIds = [id, ...this.#joinedRollCallIds].slice(0, REMEMBERED_ROLL_CALLS_MAX);
     this.#roll = new IdTable(this.#list.size);
     this.#latestAdditions = [];
     this.#rollBeganAt = since;

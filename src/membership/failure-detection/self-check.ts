@@ -26,7 +26,7 @@ import type { Values } from '../values/values.ts';
 export const UNSTABLE = 'unstable';
 
 /** How many rounds we remember, and how many we need before we report our misses to peers. */
-const ROUNDS = { max: LIST_LIMITS.missedRoundsMax, min: 16 };
+const ROUND_HISTORY = { max: LIST_LIMITS.missedRoundsMax, min: 16 };
 /** We are unstable if own misses >= EXCESS_MISSES + 2 * a typical peer's missed rounds. */
 const EXCESS_MISSES = 6;
 /**
@@ -34,7 +34,7 @@ const EXCESS_MISSES = 6;
  * one peer is broken, every push to it is missed, and we probe the controls each time. Even slight
  * packet loss would then add up to `EXCESS_MISSES`.
  */
-const OWN_SHARE_MIN = 1 / 2;
+const OWN_MISS_SHARE_MIN = 1 / 2;
 /**
  * After this many rounds without any answer, we stop counting misses, so that a single outage can't
  * make us unstable.
@@ -51,7 +51,7 @@ const PEER_REPORTS = { max: 8, newest: 3 };
 /** For this many rounds after becoming unstable, we tell everybody who probes us. */
 const ANNOUNCE_ROUNDS = 20;
 
-type Report = Pick<Answer, 'missedRounds'>;
+type MissedRoundsReport = Pick<Answer, 'missedRounds'>;
 
 interface Round {
   /** Our counter when the round began. Answers echo it, so we can match even late ones. */
@@ -82,7 +82,7 @@ export class SelfCheck {
   #controls: readonly Member[] = [];
   /** What our peers have said about their own rounds, newest first. */
   #peerReports: readonly PeerReport[] = [];
-  #report: Report = {};
+  #report: MissedRoundsReport = {};
   #silentRounds = 0;
   #announceRoundsLeft = 0;
 
@@ -92,7 +92,7 @@ export class SelfCheck {
   }
 
   /** The count of missed rounds that we include in our answers. */
-  get report(): Report {
+  get report(): MissedRoundsReport {
     return this.#report;
   }
 
@@ -117,9 +117,12 @@ export class SelfCheck {
     }
 
     const counter = this.#self.counterAt(step.now);
-    const past = this.#rounds.slice(0, ROUNDS.max);
-    this.#rounds = [{ counter, peer, isMissed: isCounted, silentControls: controls }, ...past];
-    this.#report = reportOn(past);
+    const pastRounds = this.#rounds.slice(0, ROUND_HISTORY.max);
+    this.#rounds = [
+      { counter, peer, isMissed: isCounted, silentControls: controls },
+      ...pastRounds,
+    ];
+    this.#report = reportOn(pastRounds);
   }
 
   #nextControls(): readonly Member[] {
@@ -182,7 +185,7 @@ export class SelfCheck {
     // A control that has turned out to be dead says nothing about our network.
     const ownMisses = this.#countOwnMisses(({ isLive }) => isLive);
     if (ownMisses < EXCESS_MISSES + 2 * typicalMissedRounds(peerMisses)) return;
-    if (ownMisses < OWN_SHARE_MIN * this.#rounds.filter(isUnexplainedMiss).length) return;
+    if (ownMisses < OWN_MISS_SHARE_MIN * this.#rounds.filter(isUnexplainedMiss).length) return;
     this.#self.setValues({ [UNSTABLE]: '' }, now);
     this.#announceRoundsLeft = ANNOUNCE_ROUNDS;
   }
@@ -211,9 +214,9 @@ export function isUnstable({ values }: { readonly values: Values }): boolean {
  * The report is empty if we have too few rounds. Without scaling, a restarted agent would report
  * few misses on a lossy network, and its peers would conclude that they are unstable.
  */
-function reportOn(rounds: readonly Round[]): Report {
-  if (rounds.length < ROUNDS.min) return {};
-  return { missedRounds: Math.floor((countMissed(rounds) * ROUNDS.max) / rounds.length) };
+function reportOn(rounds: readonly Round[]): MissedRoundsReport {
+  if (rounds.length < ROUND_HISTORY.min) return {};
+  return { missedRounds: Math.floor((countMissed(rounds) * ROUND_HISTORY.max) / rounds.length) };
 }
 
 /**

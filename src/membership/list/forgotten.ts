@@ -11,7 +11,7 @@ import type { Member } from './member.ts';
 /** How long after its last heartbeat we normally keep a member that isn't live. */
 export const FORGET_AFTER_MS = 3_600_000;
 /** How many counters we keep: enough for every host of a large fleet to restart a few times. */
-const PROCESSES_MAX = 4096;
+const COUNTERS_MAX = 4096;
 /** How many addresses we keep. One answer reunites two groups, so a few will do. */
 const ADDRESSES_MAX = 32;
 
@@ -33,7 +33,7 @@ export class ForgottenMembers {
     const silentMs = Math.max(0, (suspectSince ?? sentAtByAge) - sentAtByAge);
     this.#counters.set(shortKeyOf(incarnation), counter + silentMs / COUNTER_TICK_MS);
     const [oldest] = this.#counters.keys();
-    if (this.#counters.size > PROCESSES_MAX) this.#counters.delete(oldest!);
+    if (this.#counters.size > COUNTERS_MAX) this.#counters.delete(oldest!);
   }
 
   /** Adds a gossip-only member to `addresses`, unless it has left. */

@@ -137,8 +137,8 @@ export class MemberList {
   /** Returns up to `count` different live members, skipping any that have just missed a probe. */
   randomPeers(count: number, random: Random): Member[] {
     const peers = new Set<Member>();
-    const wanted = Math.min(count, this.liveCount);
-    for (let picks = wanted * PICKS_PER_PEER; picks > 0 && peers.size < wanted; picks--) {
+    const wantedCount = Math.min(count, this.liveCount);
+    for (let picks = wantedCount * PICKS_PER_PEER; picks > 0 && peers.size < wantedCount; picks--) {
       const member = this.at(random.below(this.size))!;
       if (member.isLive && member.probe.misses === 0) peers.add(member);
     }
@@ -195,7 +195,7 @@ export class MemberList {
       return known;
     }
     if (this.isSelf(member.incarnation)) return null;
-    if (source !== null && !this.#makeRoomAt(source)) return null;
+    if (source !== null && !this.#makeRoomAtSource(source)) return null;
     if (!this.#makeRoom()) return null;
     this.#all.push(member);
     this.#byIncarnation.set(shortKeyOf(member.incarnation), member);
@@ -211,7 +211,7 @@ export class MemberList {
    * oldest member that isn't live. Containers reuse addresses under new names, so dead containers
    * would otherwise lock out new ones.
    */
-  #makeRoomAt(source: Address): boolean {
+  #makeRoomAtSource(source: Address): boolean {
     const atSource = this.#bySource.get(source);
     if (atSource.size < MEMBERS_PER_SOURCE_MAX) return true;
     const oldest = [...atSource].find(({ isLive }) => !isLive);

@@ -27,7 +27,7 @@ const COMPLAINTS_MIN = 6;
 /** How long a complaint stays valid, in multiples of `Timings.failMs` (4.5 s by default). */
 const COMPLAINT_TTL_FACTOR = 4;
 
-export interface WrongAddress {
+export interface WrongAddressEvidence {
   /** A peer that can't reach us. */
   readonly peer: Address;
   /** Another peer can reach us, so changing our address might do more harm than good. */
@@ -79,7 +79,7 @@ export class AddressCheck {
   }
 
   /** Returns the evidence that our address is wrong, or null if we have too few complaints. */
-  wrongAddressEvidence(now: MonotonicMs): WrongAddress | null {
+  wrongAddressEvidence(now: MonotonicMs): WrongAddressEvidence | null {
     const streak = this.#currentStreak(now);
     if (streak === null || streak.count < COMPLAINTS_MIN) return null;
     const worksForOthers = now - this.#lastPushAt < 2 * this.#list.timings.failMs;

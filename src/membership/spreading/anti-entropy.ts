@@ -40,7 +40,7 @@ export class AntiEntropy {
   readonly #backoff = new Backoff();
   #lastChecksum = 0;
   /** Whom to compare our list with, in this order. */
-  #peers: Address[] = [];
+  #peersToCompareWith: Address[] = [];
   /** When the pending comparison was scheduled, or NEVER if there is none. */
   dueSince: number = NEVER;
 
@@ -70,20 +70,20 @@ export class AntiEntropy {
     const difference = checksum ^ ours;
     if (difference === 0 || !this.#backoff.tryAttempt(difference, now)) return;
     this.scheduleComparisons(now);
-    this.#peers[0] = peer.info.address;
+    this.#peersToCompareWith[0] = peer.info.address;
   }
 
   /** Schedules comparisons with random peers. Call this when our list turns out to be behind. */
   scheduleComparisons(now: MonotonicMs): void {
-    this.#peers = this.#digests.randomAddresses(PEERS_TO_TRY);
+    this.#peersToCompareWith = this.#digests.randomAddresses(PEERS_TO_TRY);
     this.dueSince = Math.min(this.dueSince, now);
   }
 
   /** Sends our checksums to the next scheduled peer. */
   sendNextComparison(step: GossipStep): void {
     const checksums = [...this.#list.checksums.byBucket(this.#self)];
-    step.send(this.#peers.splice(0, 1), { kind: 'compare', checksums });
-    this.dueSince = this.#peers.length > 0 ? step.now : NEVER;
+    step.send(this.#peersToCompareWith.splice(0, 1), { kind: 'compare', checksums });
+    this.dueSince = this.#peersToCompareWith.length > 0 ? step.now : NEVER;
   }
 
   /**

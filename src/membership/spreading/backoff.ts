@@ -8,7 +8,7 @@ const WAIT_MS = { min: 250, max: 60_000 };
  * The wait starts doubling after this many attempts. Packet loss alone can make many attempts in a
  * row fail.
  */
-const QUICK_ATTEMPTS = 16;
+const ATTEMPTS_BEFORE_DOUBLING = 16;
 const KEYS_MAX = 4096;
 
 export class Backoff {
@@ -19,7 +19,10 @@ export class Backoff {
     const { count, nextAt } = this.#attempts.get(key) ?? { count: 0, nextAt: now };
     if (now < nextAt) return false;
     if (this.#attempts.size === KEYS_MAX) this.#attempts.clear();
-    const waitMs = Math.min(WAIT_MS.min * 2 ** Math.max(0, count - QUICK_ATTEMPTS), WAIT_MS.max);
+    const waitMs = Math.min(
+      WAIT_MS.min * 2 ** Math.max(0, count - ATTEMPTS_BEFORE_DOUBLING),
+      WAIT_MS.max,
+    );
     this.#attempts.set(key, { count: count + 1, nextAt: now + waitMs });
     return true;
   }

@@ -11,7 +11,7 @@ import type { GossipStep } from '../messages.ts';
  */
 const PACKETS_PER_INTERVAL = 64;
 /** How long we wait for an answer before we ask the same sender `who` again. */
-const WHO_GAP_MS = 50;
+const WHO_RETRY_MS = 50;
 const ASKED_SENDERS_MAX = 1024;
 
 export class RateLimit {
@@ -39,7 +39,7 @@ export class RateLimit {
   /** Like `trySpend`, but also returns false if we have only just asked this sender. */
   trySpendOnWho(sender: Incarnation, step: GossipStep): boolean {
     const askedAt = this.#askedAt.get(shortKeyOf(sender)) ?? LONG_AGO;
-    if (step.now - askedAt < WHO_GAP_MS || !this.trySpend('unknown', step)) return false;
+    if (step.now - askedAt < WHO_RETRY_MS || !this.trySpend('unknown', step)) return false;
     if (this.#askedAt.size === ASKED_SENDERS_MAX) this.#askedAt.clear();
     this.#askedAt.set(shortKeyOf(sender), step.now);
     return true;

@@ -33,7 +33,7 @@ const DATAGRAM_PAYLOAD_BYTES = LIST_LIMITS.datagramBytesMax - 120;
  * The size limit for a TCP message of deltas. If they need several such messages, we send only the
  * first, and the peer requests the rest later.
  */
-const STREAM_PAYLOAD_BYTES = 256 * 1024;
+const TCP_PAYLOAD_BYTES = 256 * 1024;
 
 /**
  * How many versions `overwrite` skips. The member may have made changes that we haven't seen, and
@@ -127,8 +127,8 @@ export class Replicator {
   sendAllOwnValues(step: GossipStep): void {
     // `randomPeers` would skip members that have missed a probe. We no longer read answers, so
     // their misses would never be cleared.
-    const live = this.#list.all.filter(({ isLive }) => isLive);
-    const to = this.#random.sample(live, FAN_OUT).map(({ info }) => info.address);
+    const liveMembers = this.#list.all.filter(({ isLive }) => isLive);
+    const to = this.#random.sample(liveMembers, FAN_OUT).map(({ info }) => info.address);
     sendDeltas(to, [this.#deltaOf(this.#self, 0, step.now)], true, step);
   }
 
@@ -159,12 +159,12 @@ export class Replicator {
   /** Applies the deltas that we have received, and queues some of them to be passed on. */
   apply(sender: Member, { members, isNews }: MemberDeltas, step: GossipStep): void {
     for (const update of members) {
-      const before = this.#list.get(update.entry.incarnation)?.values ?? Values.NONE;
-      const member = this.#applyDelta(update, before, step);
+      const previousValues = this.#list.get(update.entry.incarnation)?.values ?? Values.NONE;
+      const member = this.#applyDelta(update, previousValues, step);
       // Pass on deltas that came unasked, or straight from their member. Any other delta is one
       // that we requested to catch up, so our peers probably have it already.
       if (member === null || !(isNews || member === sender)) continue;
-      if (!this.#unsent.has(member)) this.#unsent.set(member, before.version);
+      if (!this.#unsent.has(member)) this.#unsent.set(member, previousValues.version);
     }
   }
 
@@ -172,11 +172,11 @@ export class Replicator {
    * Applies one delta, and adds its member if that is new. Returns the member, or null if the delta
    * changed nothing or was refused.
    */
-  #applyDelta(update: MemberDelta, before: Values, step: GossipStep): Member | null {
+  #applyDelta(update: MemberDelta, previousValues: Values, step: GossipStep): Member | null {
     const { clusterHash, entry, delta } = update;
     const identity = update.identity ?? this.#list.get(entry.incarnation);
-    const values = before.merge(delta, step.now);
-    if (values === before || identity === undefined) return null;
+    const values = previousValues.merge(delta, step.now);
+    if (values === previousValues || identity === undefined) return null;
     if (validateValues(values) !== null) {
       step.drop('invalid-values');
       return null;
@@ -225,7 +225,7 @@ function sendDeltas(
 ): void {
   const small = deltas.filter((delta) => encodedBytesMax(delta) <= DATAGRAM_PAYLOAD_BYTES);
   const large = deltas.filter((delta) => !small.includes(delta));
-  const tcpBatches = splitIntoBatches(large, STREAM_PAYLOAD_BYTES).slice(0, 1);
+  const tcpBatches = splitIntoBatches(large, TCP_PAYLOAD_BYTES).slice(0, 1);
   const messages = [...splitIntoBatches(small, DATAGRAM_PAYLOAD_BYTES), ...tcpBatches];
   for (const members of messages) step.send(to, { kind: 'member-deltas', isNews, members });
 }

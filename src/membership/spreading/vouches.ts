@@ -22,7 +22,7 @@ import { timeoutScaleOf } from '../timeout-scale.ts';
  * How many peers we remember per doubt. We tell three peers when we begin to doubt a member, and
  * three more when we suspect it. About six peers tell us of their own doubt.
  */
-const PEERS_MAX = 12;
+const PEERS_PER_DOUBT_MAX = 12;
 /** How long doubts and answers stay relevant with the `lan` profile (see timeout-scale.ts). */
 const AGE_MS_MAX = {
   /**
@@ -60,7 +60,10 @@ export class Vouches {
   /** Remembers with whom we have exchanged a doubt, so that we can send them a vouch later. */
   recordDoubt(member: Member, sharedWith: readonly Address[], now: MonotonicMs): void {
     const peers = new Set([...sharedWith, ...this.#peersSharingDoubt(member, now)]);
-    this.#doubts.set(member, { peers: [...peers].slice(0, PEERS_MAX), lastSharedAt: now });
+    this.#doubts.set(member, {
+      peers: [...peers].slice(0, PEERS_PER_DOUBT_MAX),
+      lastSharedAt: now,
+    });
   }
 
   /** Vouches for a member that has answered us, if we have recently exchanged a doubt about it. */

@@ -142,9 +142,16 @@ function directoriesAbove(path: string): string[] {
  * regardless of its parents, pass it as `cwd` and test `.`. That works because we enter `cwd` as
  * root, before we switch to the account.
  */
-function isDenied({ uid, gids }: Account, test: '-r' | '-x', path: string, cwd = '/'): boolean {
+function isDenied(
+  { uid, gids }: Account,
+  permissionFlag: '-r' | '-x',
+  path: string,
+  cwd = '/',
+): boolean {
   const accountFlags = [`--reuid=${uid}`, `--regid=${gids[0]}`, `--groups=${gids.join(',')}`];
-  const { status, stderr } = spawnSync('setpriv', [...accountFlags, 'test', test, path], { cwd });
+  const { status, stderr } = spawnSync('setpriv', [...accountFlags, 'test', permissionFlag, path], {
+    cwd,
+  });
   // `test` says no by exiting silently with 1. An error message means that setpriv itself has
   // failed, which tells us nothing about the path.
   return status === 1 && stderr.length === 0;

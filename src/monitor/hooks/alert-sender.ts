@@ -174,10 +174,10 @@ export class AlertSender {
     const { last, stillOpen } = exchange;
     const lasting = [...listed].filter(([, problem]) => situation.lasting.has(problem));
     this.#doubts.update(new Set([...stillOpen.keys(), ...lasting.map(([key]) => key)]), situation);
-    const doubted = (last?.open ?? [])
+    const doubtedEntries = (last?.open ?? [])
       .filter((key) => this.#doubts.has(key))
       .map((key) => [key, Number.POSITIVE_INFINITY] as const);
-    return { ...exchange, stillOpen: new Map([...doubted, ...stillOpen]) };
+    return { ...exchange, stillOpen: new Map([...doubtedEntries, ...stillOpen]) };
   }
 
   #updateReasons(comparison: Comparison): void {

@@ -39,7 +39,7 @@ interface Sighting extends Omit<DatedProblem, 'isRecurring'> {
 }
 
 /** What the operator knows of an episode. */
-type Status =
+type EpisodeStatus =
   /** No message has mentioned it yet, or it has happened again since. */
   | 'untold'
   /** A message has listed it as open, so only its duration remains to be reported. */
@@ -49,7 +49,7 @@ type Status =
 interface Episode extends Sighting, DatedProblem {
   /** When the problem began, or last came back after a gap of more than BREAK_MIN_MS. */
   readonly unbrokenSinceMs: number;
-  readonly status: Status;
+  readonly status: EpisodeStatus;
 }
 
 /** The episodes of one alert hook. */
@@ -161,7 +161,7 @@ function nextStatus(
   episode: Episode,
   lastReceipt: Receipt | null,
   { hasMajority, nowMs }: Situation,
-): Status | 'forgotten' {
+): EpisodeStatus | 'forgotten' {
   if (lastReceipt !== null && hasReportedEnd(lastReceipt, episode)) return 'forgotten';
 
   const isListed = episode.status === 'listed';

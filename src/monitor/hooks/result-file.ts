@@ -8,17 +8,17 @@
 import { readFileSync, statSync } from 'node:fs';
 import { utimes } from 'node:fs/promises';
 import { join } from 'node:path';
-import { replaceDurably, SYSTEM_FILES } from '../../agent/state/store.ts';
+import { replaceDurably, SYSTEM_FILE_CALLS } from '../../agent/state/store.ts';
 import { type Checked, list, object, orNull, text } from '../../base/schema.ts';
 import { parseSentence } from '../problems/peer-reports.ts';
 
 /** Validates the file. `hook` is only a hash of the command, since commands may contain secrets. */
 const parseResults = list(object({ hook: text(8), failure: orNull(parseSentence) }), 1000);
-export type Results = Checked<typeof parseResults>;
+export type HookResults = Checked<typeof parseResults>;
 
 export class ResultFile {
   /** The results saved before this agent started, and the file's age at startup. */
-  readonly atStartup: { readonly results: Results; readonly ageMs: number } = {
+  readonly atStartup: { readonly results: HookResults; readonly ageMs: number } = {
     results: [],
     ageMs: 0,
   };
@@ -34,8 +34,10 @@ export class ResultFile {
     } catch {}
   }
 
-  save(results: Results): void {
-    this.#queueWrite((path) => replaceDurably(SYSTEM_FILES, path, `${JSON.stringify(results)}\n`));
+  save(results: HookResults): void {
+    this.#queueWrite((path) =>
+      replaceDurably(SYSTEM_FILE_CALLS, path, `${JSON.stringify(results)}\n`),
+    );
   }
 
   /**

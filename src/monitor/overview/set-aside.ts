@@ -23,6 +23,6 @@ export function setAsideText(view: Pick<NodeView, 'entries'>): string {
 }
 
 /** Returns the "All is well" message. `setAsideClause` is the result of `setAsideText`. */
-export function allClearText(setAside: string): string {
-  return setAside === '' ? 'All is well' : `All is well, but ${setAside}`;
+export function allClearText(setAsideClause: string): string {
+  return setAsideClause === '' ? 'All is well' : `All is well, but ${setAsideClause}`;
 }

@@ -132,9 +132,9 @@ function showProblems(problems: readonly ProblemGroupJson[]): void {
     message: `and ${problems.length - PROBLEMS_MAX} more`,
     hint: 'see all: quorate status',
   };
-  const shown =
+  const shownProblems =
     problems.length > PROBLEMS_MAX ? [...problems.slice(0, PROBLEMS_MAX), overflowNote] : problems;
-  const items = shown.map(({ message, hint }) =>
+  const items = shownProblems.map(({ message, hint }) =>
     makeElement('li', '', message, makeElement('p', '', hint)),
   );
   // Leave an unchanged list alone, so that the user can select a hint's command and copy it.
@@ -348,7 +348,7 @@ function showHosts(overview: OverviewJson | null): void {
   const hosts = allHosts(overview);
   const isFleet = hosts.length >= FLEET_HOSTS_MIN;
   const matches = isFleet ? searchHosts(hosts, searchBox.value) : hosts;
-  const shown =
+  const hostsWithTiles =
     matches.length > TILES_MAX ? matches.toSorted(byRelevance).slice(0, TILES_MAX) : matches;
   setText(byId('count'), hostCountText(hosts));
   setText(byId('found'), searchResultText(matches.length, hosts.length));
@@ -356,11 +356,11 @@ function showHosts(overview: OverviewJson | null): void {
   showZones(isFleet ? hosts : [], new Set(matches));
   setChildren(
     byId('hosts'),
-    shown.map((host) => updateTile(host, overview)),
+    hostsWithTiles.map((host) => updateTile(host, overview)),
   );
   // Drop the tiles that aren't shown. Otherwise they would pile up, because a gossip-only member
   // (one that can't vote or hold locks) has a new id after each restart.
-  const ids = new Set(shown.map(({ id }) => id));
+  const ids = new Set(hostsWithTiles.map(({ id }) => id));
   for (const id of tiles.keys()) if (!ids.has(id)) tiles.delete(id);
   // The Tab key stops at only one tile. The arrow keys reach the others.
   const buttons = [...byId('hosts').querySelectorAll('button')];
@@ -522,16 +522,16 @@ function moveTileFocus(event: KeyboardEvent): void {
 
 /** Shows the timeline, with a heading for each day other than today. */
 function showTimeline(timeline: readonly IncidentJson[]): void {
-  const dayText = (at: Date) =>
-    at.toLocaleDateString([], { weekday: 'long', month: 'long', day: 'numeric' });
+  const dayText = (date: Date) =>
+    date.toLocaleDateString([], { weekday: 'long', month: 'long', day: 'numeric' });
   let day = dayText(new Date());
   const items = timeline.flatMap(({ occurredAt, tone, text }) => {
-    const at = new Date(occurredAt);
-    const label = makeElement('time', '', at.toLocaleTimeString([], { hourCycle: 'h23' }));
+    const date = new Date(occurredAt);
+    const label = makeElement('time', '', date.toLocaleTimeString([], { hourCycle: 'h23' }));
     label.dateTime = occurredAt;
     const item = makeElement('li', tone, label, text);
-    if (dayText(at) === day) return [item];
-    day = dayText(at);
+    if (dayText(date) === day) return [item];
+    day = dayText(date);
     return [makeElement('li', 'day', day), item];
   });
   byId('story').replaceChildren(...items);

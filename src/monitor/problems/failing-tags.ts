@@ -20,7 +20,7 @@ import { formatNames } from '../overview/timeline.ts';
  * We also ignore a host whose agent has run for less than this, because after a boot the agent is
  * up before the application.
  */
-const STARTUP_MS = 60_000;
+const APP_STARTUP_MS = 60_000;
 
 interface FailingCheck {
   readonly host: string;
@@ -47,7 +47,7 @@ function tagProblem(
   now: MonotonicMs,
 ): HostProblemJson | null {
   const hosts = failing
-    .filter(({ since }) => failing.length > offerCount || now - since >= STARTUP_MS)
+    .filter(({ since }) => failing.length > offerCount || now - since >= APP_STARTUP_MS)
     .map(({ host }) => host);
   if (hosts.length === 0) return null;
 
@@ -65,7 +65,7 @@ function tagProblem(
 function failingChecks(view: NodeView, now: MonotonicMs): Map<string, FailingCheck[]> {
   const hosts = view
     .selection(hasFailingCheck, now)
-    .filter((host) => uptimeMsOf(view.measure(host, now)) >= STARTUP_MS);
+    .filter((host) => uptimeMsOf(view.measure(host, now)) >= APP_STARTUP_MS);
   const checks = new Map<string, FailingCheck[]>();
   for (const { name, values } of hosts) {
     for (const { key, setAt } of values.entries.filter(isFailingTagMark)) {

@@ -73,7 +73,7 @@ export function pauseNotices(view: NodeView, now: MonotonicMs): ProblemGroupJson
 export function fencingPauseMs(
   view: NodeView,
   host: string,
-  atMs: number,
+  lossNoticedAtMs: number,
   now: MonotonicMs,
 ): number | null {
   const pause = readPause(view, host, PAUSE_KEYS.fence, now);
@@ -81,7 +81,7 @@ export function fencingPauseMs(
   // We blame the pause if we learned of the loss during it, or within `failMs` after it. `failMs`
   // is how long the voters wait before they declare a silent host failed, which they do during a
   // long pause. After a shorter pause, the host wakes up and fences itself.
-  const sincePauseEndMs = atMs - (now - pause.ageMs);
+  const sincePauseEndMs = lossNoticedAtMs - (now - pause.ageMs);
   return sincePauseEndMs >= -pause.ms && sincePauseEndMs <= view.timings.failMs ? pause.ms : null;
 }
 

@@ -19,11 +19,11 @@ export function unstableHostProblems(view: NodeView, now: MonotonicMs): HostProb
     .map(({ name }) => name);
   if (names.length === 0) return [];
 
-  const isOne = names.length === 1;
-  const symptom = isOne
+  const isSingleHost = names.length === 1;
+  const symptom = isSingleHost
     ? 'is unstable: it loses far more packets than other hosts, or its link keeps going down'
     : 'are unstable: they lose far more packets than other hosts, or their links keep going down';
-  const hint = isOne
+  const hint = isSingleHost
     ? `check its cable, switch port and load. To see errors and drops, run this on ${names[0]}: ip -s link`
     : 'check what they share, such as a switch, an uplink or a surge of traffic. See them: quorate members';
   return [

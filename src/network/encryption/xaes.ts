@@ -29,11 +29,11 @@ export class KeyDerivation {
   /** Derives the GCM key for the first half of a nonce. */
   derive(firstHalf: Uint8Array): Uint8Array {
     const blocks = new Uint8Array(2 * BLOCK_BYTES);
-    for (const [i, at] of [0, BLOCK_BYTES].entries()) {
+    for (const [i, offset] of [0, BLOCK_BYTES].entries()) {
       // Each block starts with a 16-bit counter, the label 'X', and a zero byte.
-      blocks.set([0, i + 1, 0x58, 0], at);
-      blocks.set(firstHalf, at + 4);
-      for (let j = 0; j < BLOCK_BYTES; j++) blocks[at + j]! ^= this.#cmacSubkey[j]!;
+      blocks.set([0, i + 1, 0x58, 0], offset);
+      blocks.set(firstHalf, offset + 4);
+      for (let j = 0; j < BLOCK_BYTES; j++) blocks[offset + j]! ^= this.#cmacSubkey[j]!;
     }
     return this.#aes.update(blocks);
   }

@@ -52,10 +52,13 @@ export class FrameReader {
   }
 
   /** Grows the buffer to at least `neededBytes`, but never beyond the frame's claimed length. */
-  #reserve(bytes: number): void {
-    if (bytes <= this.#buffer.length) return;
+  #reserve(neededBytes: number): void {
+    if (neededBytes <= this.#buffer.length) return;
     const buffer = new Uint8Array(
-      Math.min(Math.max(bytes, this.#buffer.length * 2, INITIAL_BUFFER_BYTES), this.#claimedBytes),
+      Math.min(
+        Math.max(neededBytes, this.#buffer.length * 2, INITIAL_BUFFER_BYTES),
+        this.#claimedBytes,
+      ),
     );
     buffer.set(this.#buffer.subarray(0, this.#arrivedBytes));
     this.#buffer = buffer;

@@ -30,8 +30,8 @@ export async function completeNames(
   io: Io,
 ): Promise<string[]> {
   const words = typed.filter((word) => word !== '--undo');
-  const kind = ARGUMENT_KINDS[command]?.[words.length - 1];
-  if (kind === undefined || words.some((word) => word.startsWith('-'))) return [];
+  const argumentKind = ARGUMENT_KINDS[command]?.[words.length - 1];
+  if (argumentKind === undefined || words.some((word) => word.startsWith('-'))) return [];
   try {
     const [{ members }, { locks }] = await withAgent(
       { _: [command] },
@@ -39,9 +39,10 @@ export async function completeNames(
       (agent) => Promise.all([agent.members(), agent.requestJson('GET', '/v1/locks')]),
       { timeoutMs: ANSWER_TIMEOUT_MS },
     );
-    const names = [...(kind === 'host' ? [] : locks), ...(kind === 'work' ? [] : members)].map(
-      ({ name }) => escapeText(name),
-    );
+    const names = [
+      ...(argumentKind === 'host' ? [] : locks),
+      ...(argumentKind === 'work' ? [] : members),
+    ].map(({ name }) => escapeText(name));
     // The leader's lock is built in, so we don't offer it.
     return names.filter((name) => name !== 'leader');
   } catch (error) {

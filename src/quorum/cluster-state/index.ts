@@ -3,7 +3,7 @@
 
 export {
   applyChange,
-  ENDED_MAX,
+  ENDED_SESSIONS_MAX,
   genesis,
   hasRoomFor,
   NO_CHANGE,

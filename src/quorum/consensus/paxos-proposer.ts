@@ -181,14 +181,14 @@ export class Attempt {
   /** Works out from the promises so far what a majority would accept, and when. */
   #tallyPoll(): Poll {
     const promises = [...this.#promises.values()];
-    const needed = majorityOf(this.#voters.length);
+    const majority = majorityOf(this.#voters.length);
     const delayOverCount = promises.filter((promise) => promise.reconfigDelayLeftMs <= 0).length;
     const leftMs = this.silentIds.map((_, i) => {
       const sorted = promises
         .map((promise) => promise.leftMs[i] ?? Number.POSITIVE_INFINITY)
         .sort((a, b) => a - b);
-      return sorted[needed - 1] ?? Number.POSITIVE_INFINITY;
+      return sorted[majority - 1] ?? Number.POSITIVE_INFINITY;
     });
-    return { silentIds: this.silentIds, isReconfigDelayOver: delayOverCount >= needed, leftMs };
+    return { silentIds: this.silentIds, isReconfigDelayOver: delayOverCount >= majority, leftMs };
   }
 }

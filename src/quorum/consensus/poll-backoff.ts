@@ -21,7 +21,7 @@ export class PollBackoff {
    */
   #silentSessionsKey = '';
   /** How many polls about those sessions have been fruitless. */
-  #fruitlessPolls = 0;
+  #fruitlessPollCount = 0;
   /** The earliest time for the next poll. */
   #nextPollAt = 0;
 
@@ -38,13 +38,13 @@ export class PollBackoff {
     const key = silent.map(({ id, number }) => `${id} ${number}`).join();
     if (key === this.#silentSessionsKey) return;
     this.#silentSessionsKey = key;
-    this.#fruitlessPolls = 0;
+    this.#fruitlessPollCount = 0;
     this.#nextPollAt = LONG_AGO;
   }
 
   recordFruitlessPoll(now: MonotonicMs): void {
-    this.#fruitlessPolls += 1;
-    const excess = this.#fruitlessPolls - POLLS_BEFORE_BACKOFF;
+    this.#fruitlessPollCount += 1;
+    const excess = this.#fruitlessPollCount - POLLS_BEFORE_BACKOFF;
     if (excess <= 0) return;
     this.#nextPollAt =
       now + this.#timings.baseIntervalMs * Math.min(BACKOFF_INTERVALS_MAX, 2 ** excess);

@@ -78,10 +78,12 @@ export class Founder {
   missingFounders(now: MonotonicMs): readonly Voter[] {
     if (!this.#isFounding) return [];
     const { id, clusterHash } = this.#self;
-    const present = this.#list.all
+    const presentIds = this.#list.all
       .filter((member) => member.clusterHash === clusterHash && this.#list.isFresh(member, now))
       .map((member) => member.id);
-    return this.#founders.filter((founder) => founder.id !== id && !present.includes(founder.id));
+    return this.#founders.filter(
+      (founder) => founder.id !== id && !presentIds.includes(founder.id),
+    );
   }
 
   /** Returns what holds up the cluster, for display, or null if there is nothing to report. */

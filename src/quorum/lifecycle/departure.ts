@@ -66,8 +66,8 @@ export function leaveRefusal(
 ): CommandResult | null {
   const { clusterState } = replica;
   if (clusterState === null || !replica.isVoter) return null;
-  const remaining = clusterState.voters.filter(({ id }) => id !== self.id);
-  if (remaining.length === 0) return soleVoterRefusal(clusterState, members);
+  const remainingVoters = clusterState.voters.filter(({ id }) => id !== self.id);
+  if (remainingVoters.length === 0) return soleVoterRefusal(clusterState, members);
 
   if (!self.canChangeClusterState) {
     const message =
@@ -76,14 +76,14 @@ export function leaveRefusal(
     return { kind: 'refused', code: 'not-quorate', message };
   }
 
-  const aliveCount = remaining
+  const aliveCount = remainingVoters
     .map(({ id }) => members.get(id))
     .filter((voter) => voter !== undefined)
     .filter((member) => !members.isOverdue(member, now)).length;
-  const needed = majorityOf(remaining.length);
+  const needed = majorityOf(remainingVoters.length);
   if (aliveCount >= needed) return null;
   return wouldLoseQuorum(
-    `only ${aliveCount} of the ${remaining.length} voters that would remain are alive, and ${needed} are needed`,
+    `only ${aliveCount} of the ${remainingVoters.length} voters that would remain are alive, and ${needed} are needed`,
   );
 }
 

@@ -22,7 +22,7 @@ import { Member, type MemberList } from '../../membership/index.ts';
 import {
   type ClusterState,
   type End,
-  extraWaitOf,
+  extraWaitMsOf,
   isVoter,
   type Session,
 } from '../cluster-state-types.ts';
@@ -58,7 +58,7 @@ export class ClusterMembers {
   /** A member's silence is counted from this time at the earliest. */
   #listeningSince: MonotonicMs;
   /** The process that holds each id, including our own. */
-  readonly #byId = new Map<NodeId, ClusterMember>();
+  readonly #holderById = new Map<NodeId, ClusterMember>();
   /** The holders and the duplicates, keyed by *incarnation*, which identifies one process. */
   readonly #byIncarnation = new Map<string, ClusterMember>();
   /**
@@ -89,7 +89,7 @@ export class ClusterMembers {
 
   /** The holders of all ids but ours. Duplicates are left out, here and in `all` and `size`. */
   get others(): readonly ClusterMember[] {
-    this.#others ??= [...this.#byId.values()].filter((member) => member !== this.#ownMember);
+    this.#others ??= [...this.#holderById.values()].filter((member) => member !== this.#ownMember);
     return this.#others;
   }
 
@@ -105,11 +105,11 @@ export class ClusterMembers {
   }
 
   get size(): number {
-    return this.#byId.size;
+    return this.#holderById.size;
   }
 
   get(id: NodeId): ClusterMember | undefined {
-    return this.#byId.get(id);
+    return this.#holderById.get(id);
   }
 
   ofIncarnation(incarnation: Incarnation): ClusterMember | undefined {
@@ -153,7 +153,7 @@ export class ClusterMembers {
    * (R13). Returns 0 if there is no delay, or nobody is silent.
    */
   silentLeaseLeftMs(now: MonotonicMs): number {
-    const extraMs = extraWaitOf(this.#self.clusterState);
+    const extraMs = extraWaitMsOf(this.#self.clusterState);
     if (extraMs === 0) return 0;
     // If we are cut off, we lose our base lease before any member counts as overdue, so `isOverdue`
     // would miss the silent members. Without a base lease, we therefore count a member as silent
@@ -180,7 +180,7 @@ export class ClusterMembers {
   }
 
   holdsId(member: ClusterMember): boolean {
-    return this.#byId.get(member.id) === member;
+    return this.#holderById.get(member.id) === member;
   }
 
   sample(count: number, random: Random): ClusterMember[] {
@@ -197,7 +197,7 @@ export class ClusterMembers {
       .map((id) => {
         if (id === ownId) return null;
         const info =
-          this.#byId.get(id)?.info ??
+          this.#holderById.get(id)?.info ??
           clusterState?.sessions.find((session) => session.id === id) ??
           // The first voters of a new cluster have no sessions yet.
           this.#list.all.findLast((member) => member.id === id)?.info;
@@ -225,7 +225,7 @@ export class ClusterMembers {
     if (id === this.#self.id) return;
     let member = this.ofIncarnation(incarnation);
     if (member === undefined) {
-      const isFull = this.#byId.size + this.#duplicates.size >= LIMITS.membersMax;
+      const isFull = this.#holderById.size + this.#duplicates.size >= LIMITS.membersMax;
       if (isFull) return step.drop('list-full');
       member = new ClusterMember(id, incarnation, info, this.#list, LONG_AGO);
       member.ackedHeartbeatSentAt = step.now;
@@ -260,7 +260,7 @@ export class ClusterMembers {
     // Another process may have voted under this id. With its open session, the duplicate would vote
     // at once, without knowing what that process has promised.
     if (hasSession && hasLostVote) return false;
-    const holder = this.#byId.get(id);
+    const holder = this.#holderById.get(id);
     if (holder === undefined || holder.hasAnnouncedExit) return true;
     // After a restart of the whole cluster, we may know the holder only from our stored state. The
     // duplicate needn't wait if it reports that the holder's session is over.
@@ -289,7 +289,7 @@ export class ClusterMembers {
     if (this.holdsId(member)) {
       return now - member.directSince >= this.#timings.failMs ? 'free' : 'new';
     }
-    const holder = this.#byId.get(member.id);
+    const holder = this.#holderById.get(member.id);
     if (holder === undefined || !this.#wasAliveSinceStart(holder)) return 'unclear';
     // We go by the holder's heartbeat counter, not `knownAliveAt`, because learning of the holder's
     // session doesn't prove that the holder still runs. A wrong `in-use` is costly: a restarted
@@ -348,7 +348,7 @@ export class ClusterMembers {
       this.#endedAt.delete(id);
       this.#backWhenDeclaredFailed.delete(id);
       this.#unlistDeadProcesses(session, step.now);
-      const member = this.#byId.get(id);
+      const member = this.#holderById.get(id);
       if (member !== undefined && member !== this.#ownMember) this.#remove(member);
     }
   }
@@ -415,7 +415,7 @@ export class ClusterMembers {
     const member =
       this.ofIncarnation(incarnation) ??
       new ClusterMember(id, incarnation, session, this.#list, openedAt);
-    for (const other of [this.#byId.get(id), ...this.#duplicates]) {
+    for (const other of [this.#holderById.get(id), ...this.#duplicates]) {
       if (other?.id === id) other.session = null;
     }
     member.session = session;
@@ -436,10 +436,12 @@ export class ClusterMembers {
   }
 
   checkInvariants(): void {
-    assert(this.#byId.size <= LIMITS.membersMax, 'the list is bounded');
-    for (const [id, member] of this.#byId) assert(member.id === id, 'a member is under its own id');
+    assert(this.#holderById.size <= LIMITS.membersMax, 'the list is bounded');
+    for (const [id, member] of this.#holderById) {
+      assert(member.id === id, 'a member is under its own id');
+    }
     assert(
-      this.#byIncarnation.size <= this.#byId.size + this.#duplicates.size,
+      this.#byIncarnation.size <= this.#holderById.size + this.#duplicates.size,
       'each process has one incarnation',
     );
   }
@@ -451,12 +453,12 @@ export class ClusterMembers {
   }
 
   #makeHolder(member: ClusterMember): void {
-    const previousHolder = this.#byId.get(member.id);
+    const previousHolder = this.#holderById.get(member.id);
     this.#duplicates.delete(member);
     // As long as the displaced process has an open session, it may be alive.
     if (previousHolder?.hasSession) this.#duplicates.add(previousHolder);
     else if (previousHolder !== undefined) this.#remove(previousHolder);
-    this.#byId.set(member.id, member);
+    this.#holderById.set(member.id, member);
     this.#indexByIncarnation(member);
     this.#others = null;
   }
@@ -468,7 +470,7 @@ export class ClusterMembers {
   #remove(member: ClusterMember): void {
     this.#byIncarnation.delete(keyOf(member.incarnation));
     this.#duplicates.delete(member);
-    if (this.holdsId(member)) this.#byId.delete(member.id);
+    if (this.holdsId(member)) this.#holderById.delete(member.id);
     this.#others = null;
   }
 

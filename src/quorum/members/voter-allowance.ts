@@ -25,7 +25,7 @@ const FULL_SPARE_HEALTH_MIN = 1 / 4;
  * divided by the square of the host count: 16 with five hosts, and 1 with twenty. If all hosts try
  * every route, a voter's load grows with that square.
  */
-const SMALL_CLUSTER_ROUNDS = 400;
+const EXTRA_ROUNDS_FACTOR = 400;
 /**
  * A voter caps the host count at this value, so that it keeps some extra rounds in a large cluster.
  * Voters need those rounds most, because every lease depends on the voters keeping their own
@@ -50,7 +50,7 @@ export function voterAllowance(
   timings: Timings,
 ): Allowance {
   const countedHosts = isVoter ? Math.min(hostCount, VOTER_HOST_COUNT_MAX) : hostCount;
-  const extraRounds = (health * SMALL_CLUSTER_ROUNDS) / Math.max(countedHosts, voterCount) ** 2;
+  const extraRounds = (health * EXTRA_ROUNDS_FACTOR) / Math.max(countedHosts, voterCount) ** 2;
   const spareRounds = hasLease ? SPARE_ROUNDS.withLease : SPARE_ROUNDS.withoutLease;
   const rounds =
     REGULAR_ROUNDS + spareRounds * Math.min(1, health / FULL_SPARE_HEALTH_MIN) + extraRounds;

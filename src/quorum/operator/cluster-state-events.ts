@@ -95,12 +95,13 @@ function hasLostSession(id: NodeId, before: ClusterState, after: ClusterState): 
  * Returns the entries (named values) of a namespace that are in `clusterState` but not in `other`.
  */
 function entriesOnlyIn(
-  wanted: Namespace,
+  wantedNamespace: Namespace,
   clusterState: ClusterState,
   other: ClusterState,
 ): readonly ClusterEntry[] {
   return clusterState.entries.filter(
-    ({ namespace, name }) => namespace === wanted && entryOf(other, namespace, name) === null,
+    ({ namespace, name }) =>
+      namespace === wantedNamespace && entryOf(other, namespace, name) === null,
   );
 }
 

@@ -532,14 +532,16 @@ export class CommandHandler {
   ): CommandResult | null {
     const { info } = this.#self;
     const listed = this.#membership.list.named(name);
-    const gossipOnly = listed.filter((member) => member.info.meta.isGossipOnly);
+    const gossipOnlyMembers = listed.filter((member) => member.info.meta.isGossipOnly);
     // Gossip-only members aren't in the cluster state, so removing one takes no majority.
-    for (const member of gossipOnly) if (!member.isLive) this.#membership.dismiss(member, step);
+    for (const member of gossipOnlyMembers) {
+      if (!member.isLive) this.#membership.dismiss(member, step);
+    }
 
     const isInCluster = idNamed(components?.replica.clusterState ?? null, name) !== undefined;
     if (!isInCluster) {
       if (name === info.name) return forgetSelfRefusal(name);
-      if (gossipOnly.length > 0) {
+      if (gossipOnlyMembers.length > 0) {
         return listed.some(({ isLive }) => isLive) ? memberAliveRefusal(name) : DONE;
       }
     }
@@ -587,11 +589,11 @@ export class CommandHandler {
     if (canChangeClusterState) {
       // Gossip-only members never see the cluster state, so we also tell them through gossip.
       if (session?.end === 'silent') {
-        const failed = this.#membership.list.get(session.incarnation);
+        const listEntry = this.#membership.list.get(session.incarnation);
         // The host's announcement of its own exit may have arrived late, and `dismiss` would
         // overwrite it. So we only dismiss a host that has announced no exit.
-        const isSuspect = failed?.isLive === false && failed.departed === null;
-        if (isSuspect) this.#membership.dismiss(failed, step);
+        const isSuspect = listEntry?.isLive === false && listEntry.departed === null;
+        if (isSuspect) this.#membership.dismiss(listEntry, step);
       }
       return this.#requestChange(ticket, { kind: 'forget', id }, components, step);
     }
@@ -635,18 +637,18 @@ function failoverDelayRefusal(
   const { reconfigDelayLeftMs = 0, silent = [] } = failoverDelayOf(components, now, bootMs) ?? {};
   const changesVoters =
     hostToForget === undefined || isVoter(components.replica.clusterState, hostToForget.id);
-  const leftMs = Math.max(
+  const waitLeftMs = Math.max(
     changesVoters ? reconfigDelayLeftMs : 0,
     silent.find(({ name }) => name === hostToForget?.name)?.endsInMs ?? 0,
   );
-  if (leftMs < CHANGE_TIMEOUT_INTERVALS * components.timings.baseIntervalMs) return null;
+  if (waitLeftMs < CHANGE_TIMEOUT_INTERVALS * components.timings.baseIntervalMs) return null;
   const what =
     hostToForget === undefined
       ? 'its voters can only change'
       : `${hostToForget.name} can only be removed`;
   return refused(
     'failover-delay',
-    `because of the failover delay of this cluster, ${what} in ${Math.ceil(leftMs / 1000)} s`,
+    `because of the failover delay of this cluster, ${what} in ${Math.ceil(waitLeftMs / 1000)} s`,
   );
 }
 

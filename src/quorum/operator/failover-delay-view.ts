@@ -3,7 +3,7 @@
 // a silent host failed. The view shows what the delay costs and what it is holding up.
 
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
-import { type ClusterState, extraWaitOf, majorityOf } from '../cluster-state-types.ts';
+import { type ClusterState, extraWaitMsOf, majorityOf } from '../cluster-state-types.ts';
 import type { ClusterComponents } from '../lifecycle/index.ts';
 import type { FailoverDelayView } from '../view-types.ts';
 
@@ -22,12 +22,12 @@ export function failoverDelayOf(
       ? Math.max(0, baseLeaseLeftMs + clusterState.failoverDelay.ms)
       : 0;
   const isHeardByMajority = heartbeats.isHeardByMajority({ now, bootMs });
-  const blanketWaitMs = majorityWaitMs(clusterState, components, now);
+  const blanketWaitMs = majorityBlanketWaitLeftMs(clusterState, components, now);
   const listsSilentHosts = clusterState.failoverDelay.longestMs > 0 && isHeardByMajority;
   return {
     ...clusterState.failoverDelay,
     isHeardByMajority,
-    failoverMs: timings.failMs + extraWaitOf(clusterState),
+    failoverMs: timings.failMs + extraWaitMsOf(clusterState),
     leaseLeftMs,
     isLivingOffDelay: leaseLeftMs > 0 && baseLeaseLeftMs <= 0,
     silent: listsSilentHosts ? silentHosts(clusterState, components, blanketWaitMs, now) : [],
@@ -44,19 +44,19 @@ export function failoverDelayOf(
  * refuses for a while after it starts, and after the delay changes (`blanketWaitLeftMs`), so each
  * has its own time left. Returns 0 if we hear no majority.
  */
-function majorityWaitMs(
+function majorityBlanketWaitLeftMs(
   clusterState: ClusterState,
   { self, members, acceptor }: ClusterComponents,
   now: MonotonicMs,
 ): number {
-  const waits = clusterState.voters
+  const waitsLeftMs = clusterState.voters
     .map(({ id }) => {
       if (id === self.id) return acceptor.blanketWaitLeftMs(now);
       const voter = members.get(id);
       return voter === undefined || members.isOverdue(voter, now) ? null : voter.waitsUntil - now;
     })
     .filter((ms) => ms !== null);
-  const shortestFirst = waits.sort((a, b) => a - b);
+  const shortestFirst = waitsLeftMs.sort((a, b) => a - b);
   return Math.max(0, shortestFirst[majorityOf(clusterState.voters.length) - 1] ?? 0);
 }
 
@@ -76,7 +76,7 @@ function silentHosts(
       const member = members.ofIncarnation(incarnation);
       if (end !== null || (member !== undefined && !members.isOverdue(member, now))) return null;
       const silentSince = Math.max(member?.knownAliveAt ?? LONG_AGO, self.beganAt);
-      const endsAt = silentSince + timings.failMs + extraWaitOf(clusterState);
+      const endsAt = silentSince + timings.failMs + extraWaitMsOf(clusterState);
       return {
         name,
         endsInMs: id === self.id ? blanketWaitMs : Math.max(blanketWaitMs, endsAt - now),

@@ -207,14 +207,14 @@ export class VoteChecker {
    * Returns the answer to a member's `vote-check`: what we know about other processes with its id.
    * `questionCounter` is the heartbeat counter that the question carried.
    */
-  answerTo(member: ClusterMember, asked: number, now: MonotonicMs): VoteCheckReply {
+  answerTo(member: ClusterMember, questionCounter: number, now: MonotonicMs): VoteCheckReply {
     const { id, incarnation } = member;
     const otherProcesses = (this.#writesByVoter.get(id) ?? []).filter(
       (report) => !sameIncarnation(report.incarnation, incarnation),
     );
     return {
       kind: 'vote-check-reply',
-      asked,
+      asked: questionCounter,
       incarnation,
       writeCount: Math.max(0, ...otherProcesses.map(({ count }) => count)),
       use: this.#members.useOfId(member, now),
@@ -254,11 +254,11 @@ export class VoteChecker {
       // leases under our id unnoticed. So the waits count from when the last of those contacts
       // began. We backdate them by `failMs` at most, so that any failover delay still runs in full
       // (R13).
-      const heardSince = [...this.#answers.keys()].map((id) =>
+      const contactStartTimes = [...this.#answers.keys()].map((id) =>
         Math.min(now, this.#members.get(id)?.directSince ?? now),
       );
       this.#acceptor.restartWaitsAt(
-        asMonotonic(Math.max(now - this.#timings.failMs, ...heardSince)),
+        asMonotonic(Math.max(now - this.#timings.failMs, ...contactStartTimes)),
       );
     }
     this.#acceptor.startVoting();

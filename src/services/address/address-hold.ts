@@ -319,8 +319,9 @@ function planRenewal(
 ): { readonly kind: 'renew'; readonly lifetimeS: number; readonly timeoutMs: number } | NoChange {
   const { lastRun, isOnInterface } = facts;
   const mustExpireInMs = facts.leaseLeftMs + SLACK_MS;
-  const quickMs = facts.canAllRetry && isOnInterface ? RETRYABLE_TIMEOUT_MS : QUICK_TIMEOUT_MS;
-  const timeoutMsMin = lastRun.didSucceed ? quickMs : IP_TIMEOUT_MS;
+  const quickTimeoutMs =
+    facts.canAllRetry && isOnInterface ? RETRYABLE_TIMEOUT_MS : QUICK_TIMEOUT_MS;
+  const timeoutMsMin = lastRun.didSucceed ? quickTimeoutMs : IP_TIMEOUT_MS;
   const lifetimeS = Math.floor((mustExpireInMs - timeoutMsMin) / 1000);
   if (lifetimeS < 1) return { kind: 'wait' };
 

@@ -23,9 +23,9 @@ export class Outages {
     this.#downAtMs = new Map();
     for (const { name, state, forMs } of services) {
       if (state === 'running' || state === 'stopped') continue;
-      const leftMs =
+      const downInMs =
         state === 'failing' || state === 'unknown' ? 0 : SLOW_TRANSITION_MS - (forMs ?? 0);
-      this.#downAtMs.set(name, Math.min(nowMs + leftMs, previousDownAtMs.get(name) ?? Infinity));
+      this.#downAtMs.set(name, Math.min(nowMs + downInMs, previousDownAtMs.get(name) ?? Infinity));
     }
     return [...this.#downAtMs].filter(([, atMs]) => atMs <= nowMs).map(([name]) => name);
   }

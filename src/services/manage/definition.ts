@@ -8,7 +8,7 @@
 // again in printable ASCII, one line per setting.
 
 import { createHash } from 'node:crypto';
-import { KEYS, parseService, type ServiceFile } from '../service-file.ts';
+import { parseService, SERVICE_KEYS, type ServiceFile } from '../service-file.ts';
 
 export interface Definition {
   /** The keys and values, as in the file. */
@@ -34,7 +34,7 @@ export function definitionOf(
     Object.entries(settings).map(([key, value]) => [key, { value, line: 1 }]),
   );
   const file = parseService(name, entries, (_, { reason, hint }) => fail(reason, hint));
-  const text = KEYS.filter((key) => entries.has(key))
+  const text = SERVICE_KEYS.filter((key) => entries.has(key))
     .map((key) => `${key} = ${tomlValue(settings[key])}\n`)
     .join('');
   return { settings, file, text, sha256: createHash('sha256').update(text).digest('hex') };

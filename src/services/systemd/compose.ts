@@ -21,8 +21,8 @@ import { EXIT, Failure } from '../../cli/failure.ts';
  * Matches a shell word without command substitution. The word is expanded twice, for our check and
  * for `docker compose up`, and a substituted command could print something different each time.
  */
-const WORD = String.raw`(?:[\w@%+=:,./~$\{\}-]|'[^']*'|"[^"\x60\\(]*")+`;
-const PROJECT_OPTION = `(?:-f|--file|-p|--project-name|--project-directory|--env-file|--profile)[= ]${WORD}`;
+const SHELL_WORD = String.raw`(?:[\w@%+=:,./~$\{\}-]|'[^']*'|"[^"\x60\\(]*")+`;
+const PROJECT_OPTION = `(?:-f|--file|-p|--project-name|--project-directory|--env-file|--profile)[= ]${SHELL_WORD}`;
 /**
  * The arguments that may follow `up`: container names, and options that we know to be harmless. We
  * leave out `--no-recreate`, for example, which would start old, unchecked containers.
@@ -41,7 +41,7 @@ const UP_ARGUMENT = [
  * - `up` is `docker compose -f x up web`.
  */
 const COMPOSE_UP = new RegExp(
-  `^(?<context>(?:cd +${WORD} *&& *)?(?:[A-Za-z_]\\w*=${WORD} +)*)(?:exec +)?` +
+  `^(?<context>(?:cd +${SHELL_WORD} *&& *)?(?:[A-Za-z_]\\w*=${SHELL_WORD} +)*)(?:exec +)?` +
     `(?<up>(?<compose>(?:/[\\w./-]*/)?docker(?: +|-)compose(?: +${PROJECT_OPTION})*)` +
     ` +up(?: +(?:${UP_ARGUMENT}))*)$`,
 );

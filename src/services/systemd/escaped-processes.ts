@@ -82,7 +82,7 @@ function processIds(): number[] {
   return readdirSync('/proc').map(Number).filter(Number.isInteger);
 }
 
-const buffer = Buffer.alloc(4096);
+const procReadBuffer = Buffer.alloc(4096);
 
 /**
  * Reads a file in /proc/PID, or returns '' on failure. This is faster than `readFileSync`, which
@@ -93,7 +93,7 @@ function readProc(pid: number, name: 'limits' | 'comm'): string {
   try {
     const file = openSync(`/proc/${pid}/${name}`, 'r');
     try {
-      return buffer.toString('latin1', 0, readSync(file, buffer));
+      return procReadBuffer.toString('latin1', 0, readSync(file, procReadBuffer));
     } finally {
       closeSync(file);
     }

@@ -58,7 +58,7 @@ const BLOCK_DEVICE = /^(\/dev\/(?!shm|hugepages|null)|[A-Z]+=)/;
 
 /** Returns what `unit` would leave behind, or null if systemd does not answer. */
 export async function findLeftBehind(unit: Partial<Unit>): Promise<LeftBehind | null> {
-  const pulledIn = await findPulledIn(unit);
+  const pulledIn = await findAllDependencies(unit);
   if (pulledIn === null) return null;
 
   const disks = pulledIn.map(commandsOfUnit).flatMap(devicesMountedBy);
@@ -77,7 +77,7 @@ export async function findLeftBehind(unit: Partial<Unit>): Promise<LeftBehind | 
  * leaves out boot targets, `INFRASTRUCTURE` and mounts that exist regardless of the service. The
  * search is breadth first, with one query for each level.
  */
-async function findPulledIn(unit: Partial<Unit>): Promise<Unit[] | null> {
+async function findAllDependencies(unit: Partial<Unit>): Promise<Unit[] | null> {
   const seen = new Set([unit.Id, ...BOOT_TARGETS]);
   const pulledIn: Unit[] = [];
   let level = [unit];

@@ -7,7 +7,7 @@ import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { readableLine, sanitizedLine } from '../../../src/agent/log/format.ts';
+import { escapedJsonLine, readableLine } from '../../../src/agent/log/format.ts';
 import { escapeText } from '../../../src/base/escape.ts';
 import {
   bundleChild,
@@ -154,7 +154,7 @@ describe('a line on a terminal', () => {
 
   test('is valid JSON in a file, with escaped C1 control characters', () => {
     const line = `${JSON.stringify({ reason: 'drain \u009b31mred', name: 'ä' })}\n`;
-    expect(sanitizedLine(line)).toBe('{"reason":"drain \\u009b31mred","name":"ä"}\n');
+    expect(escapedJsonLine(line)).toBe('{"reason":"drain \\u009b31mred","name":"ä"}\n');
   });
 
   test('shows escaped characters', () => {

@@ -5,7 +5,7 @@ import type { Advertised } from '../../../src/agent/network/advertise.ts';
 import { AddressWatch, LinkWatch } from '../../../src/agent/network/interface-watch.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { startTimer } from '../../../src/base/time.ts';
-import type { WrongAddress } from '../../../src/membership/index.ts';
+import type { WrongAddressEvidence } from '../../../src/membership/index.ts';
 import type { Address } from '../../../src/quorum/index.ts';
 
 beforeEach(() => {
@@ -25,7 +25,7 @@ interface Situation {
   hosts: string[];
   /** Our source address toward the seeds. The one toward `PEER` is always the VPN's. */
   towardSeeds: string | null;
-  wrong: WrongAddress | null;
+  wrong: WrongAddressEvidence | null;
   isDnsDown: boolean;
   mayMove: boolean;
 }

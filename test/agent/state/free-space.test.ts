@@ -1,7 +1,7 @@
 // How the agent reads the free space of its disk.
 
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { SYSTEM_FILES } from '../../../src/agent/state/store.ts';
+import { SYSTEM_FILE_CALLS } from '../../../src/agent/state/store.ts';
 
 // What a full ext4 of 512 MB reports, after root has filled it.
 vi.mock('node:fs/promises', async (importOriginal) => ({
@@ -12,5 +12,5 @@ vi.mock('node:fs/promises', async (importOriginal) => ({
 test('a full ext4 has no free space for root either', async () => {
   const getuid = vi.spyOn(process as Required<typeof process>, 'getuid').mockReturnValue(0);
   onTestFinished(() => getuid.mockRestore());
-  expect(await SYSTEM_FILES.freeBytes('/var/lib/quorate')).toBe(0);
+  expect(await SYSTEM_FILE_CALLS.freeBytes('/var/lib/quorate')).toBe(0);
 });

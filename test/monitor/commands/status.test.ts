@@ -5,9 +5,9 @@ import { describe, expect, test } from 'vitest';
 import type { LockJson, StatusJson } from '../../../src/api-types.ts';
 import type { JobJson, WorkJson } from '../../../src/monitor/monitor-types.ts';
 import {
-  type Answer,
   clusterAnswer,
   clusterJson,
+  type FakeApiHandler,
   fencedStatusJson,
   memberJson,
   membersJson,
@@ -177,7 +177,7 @@ describe('the screen', () => {
     });
 
     let count = 0;
-    const ending: Answer = (request, response, body) => {
+    const ending: FakeApiHandler = (request, response, body) => {
       count += 1;
       if (count > 5) response.destroy();
       else clusterAnswer(quorateStatusJson({ uptimeMs: count }))(request, response, body);

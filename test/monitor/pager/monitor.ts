@@ -5,7 +5,7 @@ import type { LoggedEvent } from '../../../src/agent/events/event-log.ts';
 import { Alerts } from '../../../src/monitor/hooks/alerts.ts';
 import type { HookOptions } from '../../../src/monitor/hooks/hook-settings.ts';
 import { Hooks } from '../../../src/monitor/hooks/hooks.ts';
-import type { Results } from '../../../src/monitor/hooks/result-file.ts';
+import type { HookResults } from '../../../src/monitor/hooks/result-file.ts';
 import { PeerReports } from '../../../src/monitor/problems/peer-reports.ts';
 import { Problems } from '../../../src/monitor/problems/problems.ts';
 import { asMonotonic } from '../../../src/quorum/index.ts';
@@ -41,7 +41,7 @@ export function startMonitor(agent: Agent) {
   });
   const file = {
     atStartup: { results: host.hookFile.results, ageMs: cluster.nowMs - host.hookFile.touchedAtMs },
-    save(results: Results): void {
+    save(results: HookResults): void {
       host.hookFile = { results, touchedAtMs: cluster.nowMs };
     },
     touch: () => file.save(host.hookFile.results),

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { type ClusterId, newClusterId, nextGeneration } from '../../../src/base/pure/ids.ts';
-import { type ClusterSummary, ESTABLISHED_MS } from '../../../src/quorum/index.ts';
+import { type ClusterSummary, ESTABLISHED_AGE_MS } from '../../../src/quorum/index.ts';
 import {
   type MeetingFacts,
   type MeetingVerdict,
@@ -17,7 +17,7 @@ function running(clusterId: ClusterId, change: Partial<ClusterSummary> = {}): Cl
   return {
     clusterId,
     hasFormed: true,
-    ageMs: ESTABLISHED_MS - 1,
+    ageMs: ESTABLISHED_AGE_MS - 1,
     hasBaseLease: true,
     mayRun: true,
     silentMs: 0,
@@ -26,7 +26,7 @@ function running(clusterId: ClusterId, change: Partial<ClusterSummary> = {}): Cl
 }
 
 function established(clusterId: ClusterId): ClusterSummary {
-  return running(clusterId, { ageMs: ESTABLISHED_MS });
+  return running(clusterId, { ageMs: ESTABLISHED_AGE_MS });
 }
 
 function minority(clusterId: ClusterId): ClusterSummary {

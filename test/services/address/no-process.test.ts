@@ -5,7 +5,7 @@ import { expect, test, vi } from 'vitest';
 import type { WorkloadContext } from '../../../src/run/child-group.ts';
 import {
   type FloatingAddresses,
-  untilExpired,
+  untilAddressesExpire,
   withAddresses,
 } from '../../../src/services/address/floating-addresses.ts';
 import { NoProcess } from '../../../src/services/address/no-process.ts';
@@ -57,7 +57,7 @@ test("a turn doesn't end while an earlier supervisor's address is still there", 
     .mocked(networkInterfaces)
     .mockReturnValue({ eth0: [{ address: '192.0.2.7' } as NetworkInterfaceInfo] });
   const onExpired = vi.fn();
-  void untilExpired(inherited, performance.now()).then(onExpired);
+  void untilAddressesExpire(inherited, performance.now()).then(onExpired);
   await until(() => onEth0.mock.calls.length > 2);
   expect(onExpired).not.toHaveBeenCalled();
   onEth0.mockReturnValue({});

@@ -101,14 +101,14 @@ export class ClusterStates implements Checker {
     { clusterState: next, firstSeenMs }: ChainLink,
   ): string | null {
     const transition = `from version ${previous.version} to ${next.version}`;
-    const open = next.sessions.filter(({ end }) => end === null);
-    if (new Set(open.map(({ id }) => id)).size < open.length) {
+    const openSessions = next.sessions.filter(({ end }) => end === null);
+    if (new Set(openSessions.map(({ id }) => id)).size < openSessions.length) {
       return `${transition} an id has two sessions`;
     }
-    if (new Set(open.map(({ name }) => name)).size < open.length) {
+    if (new Set(openSessions.map(({ name }) => name)).size < openSessions.length) {
       return `${transition} a name has two sessions`;
     }
-    for (const session of open) {
+    for (const session of openSessions) {
       const previousSession = previous.sessions.find(({ id }) => id === session.id);
       const wasAlreadyOpen =
         previousSession?.number === session.number &&
@@ -130,7 +130,8 @@ export class ClusterStates implements Checker {
     }
 
     const orphanedLock = next.assignments.find(
-      ({ id, token }) => !open.some((session) => session.id === id && session.number <= token),
+      ({ id, token }) =>
+        !openSessions.some((session) => session.id === id && session.number <= token),
     );
     if (orphanedLock !== undefined) {
       return `${transition} the lock ${orphanedLock.lock} belongs to no open session`;

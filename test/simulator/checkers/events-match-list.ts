@@ -38,7 +38,7 @@ interface StateChange {
   readonly atMs: number;
 }
 
-export class EventsMatchList implements Checker {
+export class EventsAgreeWithMemberList implements Checker {
   readonly rule = 'events-match-list';
   readonly #world: World;
   /** The list that each agent's events add up to, by host index and member name. */

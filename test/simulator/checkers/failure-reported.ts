@@ -64,7 +64,11 @@ export class FailureReported implements Checker {
   ended(host: Host, end: ProcessEnd): string | null {
     const { nowMs } = this.#world;
     const survivors = this.#world.hosts.filter((other) => other.process !== null);
-    if (end.kind !== 'killed' || !this.#isCalm() || !this.#areSurvivorsHealthy(survivors, host)) {
+    if (
+      end.kind !== 'killed' ||
+      !this.#hasBeenFaultFree() ||
+      !this.#areSurvivorsHealthy(survivors, host)
+    ) {
       this.#cancelChecks();
       return null;
     }
@@ -110,10 +114,10 @@ export class FailureReported implements Checker {
     this.#seenLinkChangeCount = links.changeCount;
     if (hasFault) this.#cancelChecks();
     for (const { name, waitingSinceMs, yetToReport } of this.#crashes) {
-      const [first] = yetToReport;
+      const [pendingSurvivor] = yetToReport;
       const extraMs = extraWaitMs(this.#world.failoverDelayMsMax) / (1 - CLOCK_RATE_ERROR);
-      if (first !== undefined && nowMs > waitingSinceMs + this.#timeLimitMs + extraMs) {
-        return `${first.name} has not reported that ${name} failed, ${(nowMs - waitingSinceMs).toFixed(0)} ms after it was killed, bound ${this.#timeLimitMs.toFixed(0)} ms`;
+      if (pendingSurvivor !== undefined && nowMs > waitingSinceMs + this.#timeLimitMs + extraMs) {
+        return `${pendingSurvivor.name} has not reported that ${name} failed, ${(nowMs - waitingSinceMs).toFixed(0)} ms after it was killed, bound ${this.#timeLimitMs.toFixed(0)} ms`;
       }
     }
     this.#crashes = this.#crashes.filter(({ yetToReport }) => yetToReport.size > 0);
@@ -126,7 +130,7 @@ export class FailureReported implements Checker {
     this.#lastFaultMs = this.#world.nowMs;
   }
 
-  #isCalm(): boolean {
+  #hasBeenFaultFree(): boolean {
     return this.#world.nowMs - this.#lastFaultMs > FAULT_FREE_MS + this.#world.delayMsMax;
   }
 

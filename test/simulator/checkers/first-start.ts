@@ -49,8 +49,9 @@ export class FirstStart implements Checker {
 
   ended(host: Host, end: ProcessEnd): string | null {
     if (end.kind === 'killed' || end.reason !== 'rejoin') return null;
-    const isTheOnlyOne = this.#formed.size === 1 && this.#formed.has(this.#clusterOf.get(host)!);
-    return isTheOnlyOne && this.#world.brokenAssumption === null
+    const isOnlyFormedCluster =
+      this.#formed.size === 1 && this.#formed.has(this.#clusterOf.get(host)!);
+    return isOnlyFormedCluster && this.#world.brokenAssumption === null
       ? `abandons the only cluster that has formed: ${end.message}`
       : null;
   }

@@ -24,7 +24,7 @@ export function measureTraffic(cluster: GossipCluster, forMs: number): number {
 
 /** Crashes a random host, and returns the time until all the others suspect it. */
 export function measureCrashMs(cluster: GossipCluster): number {
-  const victim = pickHost(cluster);
+  const victim = waitAndPickHost(cluster);
   cluster.crash(victim);
   return cluster.timeUntil((host) => host.isSuspecting(victim));
 }
@@ -34,7 +34,7 @@ export function measureCrashMs(cluster: GossipCluster): number {
  * whole minute if none does.
  */
 export function measurePauseUntilSuspectMs(cluster: GossipCluster): number {
-  const paused = pickHost(cluster);
+  const paused = waitAndPickHost(cluster);
   const fromMs = cluster.nowMs;
   cluster.stall(paused, 60_000);
   const isSuspect = (): boolean => cluster.running.some((host) => host.isSuspecting(paused));
@@ -72,7 +72,7 @@ export function measureCrashWithFarHost(
 
 /** Changes a tag on a random host, and returns the time until all the others have the new value. */
 export function measureTagChangeMs(cluster: GossipCluster): number {
-  const owner = pickHost(cluster);
+  const owner = waitAndPickHost(cluster);
   const key = tagKey('version');
   const value = `1.${owner.self.values.version}`;
   cluster.setValues(owner, { [key]: value });
@@ -140,7 +140,7 @@ export function measurePartition(cluster: GossipCluster, count: number): Partiti
  * Runs the cluster for a random time, and then returns a random running host. The wait keeps trials
  * from all starting at the same point of a gossip round.
  */
-function pickHost(cluster: GossipCluster): GossipHost {
+function waitAndPickHost(cluster: GossipCluster): GossipHost {
   cluster.run(cluster.random.between(2000, 3000));
   return cluster.random.sample(cluster.running, 1)[0]!;
 }

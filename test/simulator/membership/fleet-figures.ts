@@ -24,8 +24,8 @@ export interface Observation {
 }
 
 /** Creates a cluster in which datagrams cost CPU time, and runs it for five seconds. */
-export function warmFleet(count: number, options: GossipClusterOptions = {}): GossipCluster {
-  const cluster = new GossipCluster(count, options);
+export function warmFleet(hostCount: number, options: GossipClusterOptions = {}): GossipCluster {
+  const cluster = new GossipCluster(hostCount, options);
   cluster.network.datagramMs = DATAGRAM_MS;
   cluster.run(5000);
   return cluster;
@@ -120,9 +120,9 @@ export function massFailure(cluster: GossipCluster, count: number): Observation 
  * Cuts the links between odd and even hosts, and watches the cluster for 20 seconds. The first
  * `bridgeCount` hosts keep all their links, and act as bridges.
  */
-export function bridgedHalves(cluster: GossipCluster, count: number): Observation {
+export function bridgedHalves(cluster: GossipCluster, bridgeCount: number): Observation {
   cluster.network.lossOf = (from, to) =>
-    Number(from >= count && to >= count && from % 2 !== to % 2);
+    Number(from >= bridgeCount && to >= bridgeCount && from % 2 !== to % 2);
   return observeUntil(cluster, () => false, 20_000);
 }
 

@@ -51,7 +51,7 @@ const EDITION_SHIFT = 16;
  * old object must outlive the detector's records of it. This is long enough for the timing profile
  * `lan`.
  */
-const KEEP_MS = 5000;
+const KEEP_AS_OBJECT_MS = 5000;
 const NO_DOUBTERS: readonly string[] = [];
 
 export class PackedMembers {
@@ -125,12 +125,12 @@ export class PackedMembers {
     this.#nowMs = nowMs;
     this.putBack();
     if (nowMs < this.#sweepAtMs) return;
-    this.#sweepAtMs = nowMs + KEEP_MS / 5;
+    this.#sweepAtMs = nowMs + KEEP_AS_OBJECT_MS / 5;
     for (const [number, { probe }] of this.#removed) {
       if (probe.state !== 'queued') this.#removed.delete(number);
     }
     for (const [number, kept] of this.#kept) {
-      if (!fitsInRow(kept.member)) kept.untilMs = nowMs + KEEP_MS;
+      if (!fitsInRow(kept.member)) kept.untilMs = nowMs + KEEP_AS_OBJECT_MS;
       if (nowMs < kept.untilMs) continue;
       this.#kept.delete(number);
       this.#writeRow(number, kept.member);
@@ -145,7 +145,7 @@ export class PackedMembers {
       if (member === undefined) continue;
       lent[number] = undefined;
       if (!fitsInRow(member)) {
-        this.#kept.set(number, { member, untilMs: this.#nowMs + KEEP_MS });
+        this.#kept.set(number, { member, untilMs: this.#nowMs + KEEP_AS_OBJECT_MS });
         this.#rows[ROW_LENGTH * number + FLAGS] = IS_LISTED | IS_KEPT;
       } else if (!(this.#rows[ROW_LENGTH * number + FLAGS]! & IS_KEPT)) {
         this.#writeRow(number, member);

@@ -42,8 +42,8 @@ export class Roster {
   /** The `shortKeyOf` of each process's incarnation (the hash that identifies it), by number. */
   readonly #keys: Float64Array;
 
-  constructor(initial: readonly Member[], laterCount: number) {
-    this.capacity = initial.length + laterCount;
+  constructor(initial: readonly Member[], laterProcessCount: number) {
+    this.capacity = initial.length + laterProcessCount;
     this.initial = initial;
     this.#keys = new Float64Array(this.capacity);
     this.lent = Array.from({ length: this.capacity });

@@ -110,9 +110,9 @@ function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[
   // ones that they advertise.
   const seedForm = pick('names', 'one name', 'names of running hosts', 'second addresses');
   const nonVoter = nodes > 3 && seeds.length > 1 && random.chance(0.2) ? seeds.at(-1) : undefined;
-  const names = seeds.map((index) => `seed-${index + 1}.sim:7946`);
+  const seedNames = seeds.map((index) => `seed-${index + 1}.sim:7946`);
   sim.addHosts((index) => ({
-    seeds: seedForm === 'one name' ? [ALL_SEEDS_NAME] : names,
+    seeds: seedForm === 'one name' ? [ALL_SEEDS_NAME] : seedNames,
     hasVoterRole: index !== nonVoter,
   }));
   sim.faultLog.push(
@@ -123,9 +123,9 @@ function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[
   const addresses = seeds.map((index) => {
     const { address } = sim.host(index);
     if (seedForm !== 'second addresses') return address;
-    const second = formatAddress(`10.200.0.${index}`, 7946);
-    world.secondAddresses.set(second, address);
-    return second;
+    const secondAddress = formatAddress(`10.200.0.${index}`, 7946);
+    world.secondAddresses.set(secondAddress, address);
+    return secondAddress;
   });
   world.dns.set(ALL_SEEDS_NAME, addresses);
   const startSpreadMs = pick(0, 300, 300, 10_000);
@@ -133,7 +133,7 @@ function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[
   for (const host of world.hosts) {
     const startMs =
       random.between(0, startSpreadMs) + (site.includes(host.index) ? 0 : headStartMs);
-    const publish = (): void => world.dns.set(names[host.index]!, [addresses[host.index]!]);
+    const publish = (): void => world.dns.set(seedNames[host.index]!, [addresses[host.index]!]);
     if (seeds.includes(host.index)) {
       sim.at(seedForm === 'names of running hosts' ? startMs : 0, publish);
     }

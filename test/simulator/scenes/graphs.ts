@@ -49,18 +49,21 @@ export const graphs: Scene = {
  * Returns a function that says whether one host's packets reach another. With three hosts, bits 0
  * to 5 of `graph` are the links 0→1, 0→2, 1→0, 1→2, 2→0 and 2→1.
  */
-function linksOf(graph: number, nodes: number): (from: number, to: number) => boolean {
-  return (from, to) => ((graph >>> (from * (nodes - 1) + (to > from ? to - 1 : to))) & 1) === 1;
+function linksOf(graph: number, hostCount: number): (from: number, to: number) => boolean {
+  return (from, to) => ((graph >>> (from * (hostCount - 1) + (to > from ? to - 1 : to))) & 1) === 1;
 }
 
 /**
  * Returns every set of hosts whose members all reach each other in HOPS_MAX hops without leaving
  * the set. The largest sets come first.
  */
-function connectedSets(nodes: number, hasLink: (from: number, to: number) => boolean): number[][] {
+function connectedSets(
+  hostCount: number,
+  hasLink: (from: number, to: number) => boolean,
+): number[][] {
   const sets: number[][] = [];
-  for (let mask = (1 << nodes) - 1; mask > 0; mask--) {
-    const members = range(0, nodes).filter((index) => ((mask >>> index) & 1) === 1);
+  for (let mask = (1 << hostCount) - 1; mask > 0; mask--) {
+    const members = range(0, hostCount).filter((index) => ((mask >>> index) & 1) === 1);
     if (members.every((from) => reachableFrom(from, members, hasLink).length === members.length)) {
       sets.push(members);
     }

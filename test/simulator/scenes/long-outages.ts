@@ -34,8 +34,8 @@ export const longPartition: Scene = {
   },
 };
 
-const NODES_MIN = 3;
-const NODES_MAX = 15;
+const HOST_COUNT_MIN = 3;
+const HOST_COUNT_MAX = 15;
 /** The time by which all hosts must be quorate, and at which the packet loss begins. */
 const LOSS_FROM_MS = 10_000;
 
@@ -46,8 +46,10 @@ export const calmLoss: Scene = {
     'fenced (L4) or declared failed, and no voter is replaced',
   // Random seed 1 gives HOST_COUNT_MIN hosts, seed 2 one more, and so on, wrapping around after
   // HOST_COUNT_MAX.
-  nodes: (seed) => NODES_MIN + ((seed + NODES_MAX - NODES_MIN) % (NODES_MAX - NODES_MIN + 1)),
-  nodesMin: NODES_MIN,
+  nodes: (seed) =>
+    HOST_COUNT_MIN +
+    ((seed + HOST_COUNT_MAX - HOST_COUNT_MIN) % (HOST_COUNT_MAX - HOST_COUNT_MIN + 1)),
+  nodesMin: HOST_COUNT_MIN,
   untilMs: 24 * HOUR_MS,
   play(sim) {
     const allHosts = range(0, sim.nodes);

@@ -6,7 +6,7 @@
 // (under ten minutes old), its hosts then join the older one. If it is *established*, it *stands
 // down*: it keeps its state, but runs nothing.
 
-import { ESTABLISHED_MS, PROFILES } from '../../../src/quorum/index.ts';
+import { ESTABLISHED_AGE_MS, PROFILES } from '../../../src/quorum/index.ts';
 import type { FaultAction } from '../world/faults.ts';
 import type { Host } from '../world/host.ts';
 import { seedOf } from '../world/world.ts';
@@ -74,17 +74,17 @@ export const neighbors: Scene = {
     };
     const switchesToWan = variant !== 'established' && sim.seed % 3 === 0;
     if (switchesToWan) switchToWan(sim, [firstCluster[0]!, secondCluster[0]!]);
-    const meetMs = switchesToWan ? MEET_WAN_AT_MS : MEET_AT_MS;
-    sim.injectFault(0, meetMs, partition);
+    const meetAtMs = switchesToWan ? MEET_WAN_AT_MS : MEET_AT_MS;
+    sim.injectFault(0, meetAtMs, partition);
     if (random.chance(0.5)) {
-      for (let atMs = meetMs; atMs < HEALED_AT_MS; atMs += 7000) {
+      for (let atMs = meetAtMs; atMs < HEALED_AT_MS; atMs += 7000) {
         sim.injectFault(atMs + random.between(0, 3000), atMs + 7000, partition);
       }
     }
     // Spare the heir, because without it the clusters would have no way to find each other.
     const faultTargets = livingHosts.filter((index) => index !== clusterOfHeir[VOTER_COUNT]);
     for (let faultsLeft = random.below(6); faultsLeft > 0; faultsLeft--) {
-      const startMs = random.between(meetMs, HEALED_AT_MS);
+      const startMs = random.between(meetAtMs, HEALED_AT_MS);
       sim.injectFault(startMs, random.between(startMs, HEALED_AT_MS), drawFault(sim, faultTargets));
     }
     if (variant === 'established') {
@@ -128,7 +128,7 @@ function createClusters(
       variant === 'both-young' || (variant === 'one-young' && cluster === secondCluster);
     sim.world.bootstrapTogether(hosts.slice(0, VOTER_COUNT), hosts.slice(VOTER_COUNT), {
       clusterName: variant === 'other-name' && cluster === firstCluster ? 'staging' : 'sim',
-      ageMs: isYoung ? 0 : ESTABLISHED_MS,
+      ageMs: isYoung ? 0 : ESTABLISHED_AGE_MS,
     });
   }
 }

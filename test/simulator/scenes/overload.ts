@@ -15,7 +15,7 @@ const RECOVERY_TIMEOUT_MS = 15_000;
  * The share of a voter's CPU that is busy without faults. Each run draws a value from this range.
  * L6 only promises a recovery if the share is at most a third.
  */
-const CALM_LOAD = { min: 0.1, max: 1 / 3 };
+const FAULT_FREE_CPU_SHARE = { min: 0.1, max: 1 / 3 };
 /** About how many small datagrams fit into a socket's receive buffer (../world/event-loop.ts). */
 const FULL_SOCKET_DATAGRAMS = 380;
 
@@ -48,7 +48,9 @@ export const overload: Scene = {
 
     // Each second, a voter exchanges two datagrams with every host, and two more with every voter.
     const calmDatagramsPerS = 2 * (nodes + voterCount);
-    const datagramMs = (1000 * random.between(CALM_LOAD.min, CALM_LOAD.max)) / calmDatagramsPerS;
+    const datagramMs =
+      (1000 * random.between(FAULT_FREE_CPU_SHARE.min, FAULT_FREE_CPU_SHARE.max)) /
+      calmDatagramsPerS;
     const slowHosts = range(0, random.chance(0.7) ? nodes : voterCount);
     sim.injectFault(SLOW_FROM_MS, Number.POSITIVE_INFINITY, {
       kind: 'slow',
@@ -65,7 +67,7 @@ export const overload: Scene = {
     }
     // Allow extra time for a voter to read and answer the backlog in its socket. Until then, it
     // only sees old packets.
-    const backlogMs = (2 * FULL_SOCKET_DATAGRAMS * datagramMs) / (1 - CALM_LOAD.max);
+    const backlogMs = (2 * FULL_SOCKET_DATAGRAMS * datagramMs) / (1 - FAULT_FREE_CPU_SHARE.max);
     sim.extraMs = backlogMs;
     sim.expectFullRecovery(HEALED_AT_MS, RECOVERY_TIMEOUT_MS + backlogMs, sim.untilMs + backlogMs);
   },

@@ -112,15 +112,15 @@ export const pausedVoters: Scene = {
   untilMs: 30_000,
   play(sim) {
     const member = 3;
-    const resumeMs = FAULT_AT_MS + 4000;
+    const resumeAtMs = FAULT_AT_MS + 4000;
     sim.startExistingCluster(3, (index) => ({ hasVoterRole: index !== member }));
     for (const host of sim.hostsExcept(member)) {
-      sim.injectFault(FAULT_AT_MS, resumeMs, { kind: 'pause', host });
+      sim.injectFault(FAULT_AT_MS, resumeAtMs, { kind: 'pause', host });
     }
     // Isolate the member during the pause too. Otherwise its heartbeats would queue up in the
     // voters' socket buffers, and be read as soon as the voters resume.
-    sim.isolate(FAULT_AT_MS, resumeMs + 1800, member);
+    sim.isolate(FAULT_AT_MS, resumeAtMs + 1800, member);
     sim.forbidEvents('member-failed');
-    sim.expectRecovery(resumeMs + 1800, RECOVERY_TIMEOUT_MS);
+    sim.expectRecovery(resumeAtMs + 1800, RECOVERY_TIMEOUT_MS);
   },
 };

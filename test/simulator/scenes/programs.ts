@@ -19,7 +19,7 @@ const RECOVERY_TIMEOUT_MS = 14_000;
 /** A lock counts as in use if a program has worked under it this recently. */
 const IN_USE_WITHIN_MS = 8000;
 /** The burst lengths to draw from. Without a guard, assumption 1 allows 600 ms at most. */
-const BURSTS_MS = [0, 100, 300, 600, 600, 600, 2000, 2000];
+const BURST_LENGTHS_MS = [0, 100, 300, 600, 600, 600, 2000, 2000];
 
 export const programs: Scene = {
   name: 'programs',
@@ -90,7 +90,7 @@ class WatchedLock {
     const fail = (problem: string): void => world.fail('expectation', host.name, problem);
     return host.startProgram(this.name, {
       overrun: random.chance(0.35) ? 'kill' : 'report',
-      burstMs: BURSTS_MS[random.below(BURSTS_MS.length)]!,
+      burstMs: BURST_LENGTHS_MS[random.below(BURST_LENGTHS_MS.length)]!,
       workMs,
       onWork: (token) => {
         if (token < this.#newestToken) fail(`works on although ${this.name} has a newer holder`);

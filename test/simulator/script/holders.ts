@@ -21,12 +21,15 @@ export function holds(lock: string): (agent: SimulatedAgent) => boolean {
 /**
  * Requests an exclusive lock. `requestNumber` identifies the request, so pass it to `release` too.
  */
-export function request(agent: SimulatedAgent, lock: string, number = 1): void {
-  agent.command({ kind: 'request-lock', number, lock, slots: 1, priority: 0 });
+export function request(agent: SimulatedAgent, lock: string, requestNumber = 1): void {
+  agent.command({ kind: 'request-lock', number: requestNumber, lock, slots: 1, priority: 0 });
 }
 
-export function release(agent: SimulatedAgent, number = 1): ReturnType<SimulatedAgent['command']> {
-  return agent.command({ kind: 'release-lock', number, goesLast: false });
+export function release(
+  agent: SimulatedAgent,
+  requestNumber = 1,
+): ReturnType<SimulatedAgent['command']> {
+  return agent.command({ kind: 'release-lock', number: requestNumber, goesLast: false });
 }
 
 /**
@@ -50,13 +53,13 @@ export function watchHolders(cluster: SimulatedCluster): {
   readonly twiceMs: number;
 } {
   const stats = { most: 0, twiceMs: 0 };
-  let count = 0;
+  let holderCount = 0;
   let lastMs = cluster.scheduler.nowMs;
   cluster.afterEachJob = () => {
-    if (count > 1) stats.twiceMs += cluster.scheduler.nowMs - lastMs;
-    count = cluster.agents.filter(holds('web')).length;
+    if (holderCount > 1) stats.twiceMs += cluster.scheduler.nowMs - lastMs;
+    holderCount = cluster.agents.filter(holds('web')).length;
     lastMs = cluster.scheduler.nowMs;
-    stats.most = Math.max(stats.most, count);
+    stats.most = Math.max(stats.most, holderCount);
   };
   return stats;
 }

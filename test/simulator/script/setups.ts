@@ -72,7 +72,7 @@ export function grownCluster(
  * Returns when `agent` was first reported as failed, or Infinity if never. Ignores reports before
  * `sinceMs`.
  */
-export function failedAt(
+export function failureReportedAtMs(
   cluster: SimulatedCluster,
   agent: SimulatedAgent,
   sinceMs: number,

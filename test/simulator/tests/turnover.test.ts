@@ -3,7 +3,7 @@
 // @module-tag slow
 
 import { beforeAll, describe, expect, test } from 'vitest';
-import { UNLISTED_MAX } from '../../../src/quorum/consensus/failed-hosts.ts';
+import { UNLISTED_SESSIONS_MAX } from '../../../src/quorum/consensus/failed-hosts.ts';
 import type { Node } from '../../../src/quorum/index.ts';
 import { reachableFrom } from '../../support/reachable.ts';
 import type { Host, LaunchOptions } from '../world/host.ts';
@@ -116,12 +116,12 @@ describe('after a day of turnover', () => {
     const isOld = ({ name }: { name: string }): boolean => !recent.includes(name);
     expect(namesOf(veteran.members(clock.nowMs()).filter(isOld))).toEqual([]);
     expect(disk.durable!.clusterState!.sessions.filter(isOld).length).toBeLessThanOrEqual(
-      UNLISTED_MAX,
+      UNLISTED_SESSIONS_MAX,
     );
   });
 
   test('no collection in memory has grown with the number of hosts that are gone', () => {
-    const sizeMax = world.hosts.filter(mayBeListed).length + UNLISTED_MAX;
+    const sizeMax = world.hosts.filter(mayBeListed).length + UNLISTED_SESSIONS_MAX;
     const limits: Record<string, number> = {
       'AckTracker.#sentHeartbeats': 256,
       'RateLimit.#askedAt': 1024,

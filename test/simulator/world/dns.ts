@@ -7,7 +7,7 @@ import type { Scheduler } from './scheduler.ts';
 /** How long a lookup takes while DNS is up. */
 const ANSWER_MS = { from: 0.3, to: 8 } as const;
 /** How long a lookup takes to fail while DNS is down. */
-const FAILURE_MS = 2000;
+const LOOKUP_TIMEOUT_MS = 2000;
 
 export class SimulatedDns implements Resolver {
   readonly #scheduler: Scheduler;
@@ -35,7 +35,7 @@ export class SimulatedDns implements Resolver {
     done: (addresses: readonly Address[], problem: string | null) => void,
   ): void {
     if (this.isDown) {
-      this.#scheduler.schedule(FAILURE_MS, () => done([], `EAI_AGAIN ${seed}`));
+      this.#scheduler.schedule(LOOKUP_TIMEOUT_MS, () => done([], `EAI_AGAIN ${seed}`));
       return;
     }
     const answerMs = this.fixedAnswerMs ?? this.#random.between(ANSWER_MS.from, ANSWER_MS.to);

@@ -33,7 +33,7 @@ export interface ProgramOptions {
  * is the time that work gets to stop once its lease has run out. A blocked callback can't check its
  * abort signal, so the library assumes this limit (assumption 1 in quorum/RULES.md).
  */
-const BLOCK_SHARE_MAX = 0.6;
+const BLOCK_SHARE_OF_STOP_MAX = 0.6;
 /** The guard kills the program this long before T_stop is up, as in library/locks/held-lock.ts. */
 const KILL_RESERVE_MS = 100;
 /** The longest pause between the end of one `Attempt` and the start of the next. */
@@ -44,7 +44,7 @@ const IDLE_ROUND_INTERVAL_MS = 100;
  * How many turns of the event loop it takes to send a renewal, since a real request has to be
  * batched, connected and sent. Receiving the answer takes one more.
  */
-const TURNS_TO_SEND = 3;
+const TURNS_TO_SEND_RENEWAL = 3;
 
 /**
  * The simulated program. Whenever an `Attempt` to use the lock ends, the program starts another, as
@@ -205,7 +205,7 @@ class Attempt {
 
   #block(ms: number): void {
     this.#isBlocked = true;
-    const isTooLong = this.#work !== null && ms > BLOCK_SHARE_MAX * this.#work.stopMs;
+    const isTooLong = this.#work !== null && ms > BLOCK_SHARE_OF_STOP_MAX * this.#work.stopMs;
     if (isTooLong && this.#options.overrun === 'report') this.#hasBlockedTooLong = true;
     if (ms !== Number.POSITIVE_INFINITY) {
       this.#setUnblockableTimer(ms, () => this.#unblock(this.#tick));
@@ -222,11 +222,11 @@ class Attempt {
     for (const job of [firstJob, ...jobs]) this.#runOrQueue(job);
     if (this.#isBlocked || this.#isOver) return;
     if (this.#isBetweenBursts) this.#runRound();
-    else this.#compute(0);
+    else this.#blockForAtLeast(0);
   }
 
   /** Blocks the event loop for `ms`, or for the postponed block's length if that is longer. */
-  #compute(ms: number): void {
+  #blockForAtLeast(ms: number): void {
     const blockMs = Math.max(ms, this.#postponedBlockMs);
     this.#postponedBlockMs = 0;
     if (blockMs > 0) this.#block(blockMs);
@@ -246,7 +246,7 @@ class Attempt {
     this.#hasBlockedTooLong = false;
     this.#options.onWork(child.heldLock!.token);
     const { burstMs } = this.#options;
-    this.#compute(burstMs);
+    this.#blockForAtLeast(burstMs);
     this.#isBetweenBursts = burstMs > 0;
     if (!this.#isBetweenBursts) this.#setTimer(IDLE_ROUND_INTERVAL_MS, this.#runRound);
   };
@@ -291,7 +291,7 @@ class Attempt {
         }),
       );
     } else if (effect.kind === 'renew') {
-      this.#afterTurns(TURNS_TO_SEND, () => this.#socket.carryOut(effect));
+      this.#afterTurns(TURNS_TO_SEND_RENEWAL, () => this.#socket.carryOut(effect));
     } else if (this.#work === null) {
       this.#socket.carryOut(effect);
     }

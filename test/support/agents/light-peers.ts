@@ -169,7 +169,7 @@ export class LightPeers {
     const peer = new Peer(self, socket, this.#keyring, (from) => this.#ignoredAddresses.has(from));
     peer.listen((from, envelope) => this.#onMessage(peer, from, envelope));
     this.#peers.push(peer);
-    this.#byIncarnation.set(keyOf(self.incarnation), peer);
+    this.#byIncarnation.set(mapKeyOf(self.incarnation), peer);
     this.#byShortId.set(shortIdOf(self), peer);
     return peer;
   }
@@ -271,7 +271,7 @@ export class LightPeers {
 
   #peersNamedIn(entries: readonly { readonly incarnation: Incarnation }[]): Peer[] {
     return entries
-      .map(({ incarnation }) => this.#byIncarnation.get(keyOf(incarnation)))
+      .map(({ incarnation }) => this.#byIncarnation.get(mapKeyOf(incarnation)))
       .filter((peer) => peer !== undefined);
   }
 }
@@ -418,7 +418,7 @@ function newMember(
   return self;
 }
 
-function keyOf({ hi, lo }: Incarnation): string {
+function mapKeyOf({ hi, lo }: Incarnation): string {
   return `${hi} ${lo}`;
 }
 

@@ -108,9 +108,11 @@ export async function buildOtherVersion(edits: readonly Edit[]): Promise<string>
     define: { PACKAGE_VERSION: JSON.stringify(OTHER_VERSION) },
     plugins: [editSource],
   });
-  const [unused] = unappliedEdits;
-  if (unused !== undefined) {
-    throw new Error(`${unused.file} is no longer part of the program. Update the test's edit.`);
+  const [unappliedEdit] = unappliedEdits;
+  if (unappliedEdit !== undefined) {
+    throw new Error(
+      `${unappliedEdit.file} is no longer part of the program. Update the test's edit.`,
+    );
   }
   return outfile;
 }

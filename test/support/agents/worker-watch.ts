@@ -27,7 +27,7 @@ export interface Lifetime {
 }
 
 /** A message from the listener thread. `index` is the worker's position in `lifetimes`. */
-export type Report =
+export type ListenerReport =
   | { readonly type: 'listening' }
   | { readonly type: 'started'; readonly lifetime: Lifetime }
   | { readonly type: 'ended'; readonly index: number; readonly atMs: number };
@@ -40,7 +40,7 @@ export class WorkerWatch {
   private constructor(directory: string, listenerCode: string) {
     this.#socketPath = join(directory, 'workers.sock');
     this.#thread = new Thread(listenerCode, { eval: true, workerData: this.#socketPath });
-    this.#thread.on('message', (report: Report) => {
+    this.#thread.on('message', (report: ListenerReport) => {
       if (report.type === 'started') this.lifetimes.push(report.lifetime);
       if (report.type === 'ended') this.lifetimes[report.index]!.endedAtMs = report.atMs;
     });

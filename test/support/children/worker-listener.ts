@@ -5,13 +5,13 @@
 import { createServer, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { parentPort, workerData } from 'node:worker_threads';
-import type { Lifetime, Report } from '../agents/worker-watch.ts';
+import type { Lifetime, ListenerReport } from '../agents/worker-watch.ts';
 import { isAlive } from '../programs/proc.ts';
 import { sharedNowMs } from '../programs/shared-clock.ts';
 
 let workerCount = 0;
 
-function report(message: Report): void {
+function report(message: ListenerReport): void {
   parentPort!.postMessage(message);
 }
 

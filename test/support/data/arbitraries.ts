@@ -124,7 +124,7 @@ const someDigestEntry: fc.Arbitrary<DigestEntry> = record({
 const someDigestEntries = fc.array(someDigestEntry, { maxLength: 20 });
 const someShortIds = fc.array(uint32, { maxLength: 20 });
 const someMemberCount = fc.oneof(fc.nat(5), fc.nat(LIMITS.membersMax));
-const someKey = fc.constantFrom(
+const someGossipKey = fc.constantFrom(
   'tag/web',
   'tag/__proto__',
   'tag/',
@@ -133,13 +133,16 @@ const someKey = fc.constantFrom(
   'a b',
   '',
 );
-const someValue = fc.oneof(fc.constantFrom('stopped', 'left'), someText(600));
+const someGossipValue = fc.oneof(fc.constantFrom('stopped', 'left'), someText(600));
 const someDelta: fc.Arbitrary<Delta> = record({
   since: fc.nat(3),
   version: fc.oneof(fc.nat(5), safeInteger),
-  changed: fc.array(record({ key: someKey, value: someValue, version: fc.nat(5), ageMs: someMs }), {
-    maxLength: 3,
-  }),
+  changed: fc.array(
+    record({ key: someGossipKey, value: someGossipValue, version: fc.nat(5), ageMs: someMs }),
+    {
+      maxLength: 3,
+    },
+  ),
   kept: fc.array(fc.nat(5), { maxLength: 3 }),
 });
 

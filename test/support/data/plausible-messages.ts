@@ -157,7 +157,7 @@ export function plausibleChanges(
  * `clusterHash`. The sender is random, except that a `hello` gets the sender that matches the `id`
  * and `nonce` in the message.
  */
-export function envelopesOf(
+export function plausibleEnvelopes(
   message: fc.Arbitrary<Message>,
   someIncarnation: fc.Arbitrary<Incarnation>,
   clusterHash: number,

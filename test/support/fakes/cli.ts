@@ -109,7 +109,11 @@ export function capturingIo({ env = {}, isTerminal = false, uid, typed }: CliCon
 }
 
 /** Handles one request to a fake API. `body` is the request's complete body. */
-export type Answer = (request: IncomingMessage, response: ServerResponse, body: string) => void;
+export type FakeApiHandler = (
+  request: IncomingMessage,
+  response: ServerResponse,
+  body: string,
+) => void;
 
 export interface FakeApi {
   readonly socketPath: string;
@@ -123,7 +127,7 @@ export interface FakeApi {
  * for every response.
  */
 export async function fakeApi(
-  answer: Answer | object,
+  answer: FakeApiHandler | object,
   socketPath = join(scratchDirectory(), 'q.sock'),
 ): Promise<FakeApi> {
   const asked: string[] = [];
@@ -148,9 +152,9 @@ export async function fakeApi(
 }
 
 /** Returns `answer` if it is a handler, and otherwise a handler that replies with it as JSON. */
-function toHandler(answer: unknown): Answer {
+function toHandler(answer: unknown): FakeApiHandler {
   return typeof answer === 'function'
-    ? (answer as Answer)
+    ? (answer as FakeApiHandler)
     : (_request, response) => replyJson(response, answer);
 }
 
@@ -159,7 +163,7 @@ function toHandler(answer: unknown): Answer {
  * prefix, and a value is a handler or a JSON body. The first matching key wins. If none matches,
  * the reply is 404.
  */
-export function routes(answers: Readonly<Record<string, unknown>>): Answer {
+export function routes(answers: Readonly<Record<string, unknown>>): FakeApiHandler {
   return (request, response, body) => {
     const key = Object.keys(answers).find(
       (methodOrPrefix) =>
@@ -174,12 +178,12 @@ export function routes(answers: Readonly<Record<string, unknown>>): Answer {
 }
 
 /** Returns a handler that replies with an API error. */
-export function refusal(status: number, problem: Partial<ApiErrorBody>): Answer {
+export function refusal(status: number, problem: Partial<ApiErrorBody>): FakeApiHandler {
   return (_request, response) => replyJson(response, { status, hint: '', ...problem }, status);
 }
 
 /** Returns a handler that sends these events, one JSON line each, and then ends the response. */
-export function eventStream(events: readonly object[]): Answer {
+export function eventStream(events: readonly object[]): FakeApiHandler {
   return (_request, response) => {
     response.writeHead(200, { 'Content-Type': 'application/x-ndjson' });
     response.end(events.map((event) => `${JSON.stringify(event)}\n`).join(''));
@@ -192,7 +196,7 @@ export function eventStream(events: readonly object[]): Answer {
  */
 export async function runWithAnswer(
   line: string,
-  answer: Answer | object,
+  answer: FakeApiHandler | object,
   context: CliContext = {},
 ): Promise<CliResult & Pick<FakeApi, 'asked'>> {
   const { socketPath, asked } = await fakeApi(answer);
@@ -247,7 +251,7 @@ export function clusterAnswer(
   status: StatusJson,
   overrides: Partial<OverviewJson> = {},
   members = [memberJson()],
-): Answer {
+): FakeApiHandler {
   const healthy = {
     tone: 'healthy',
     title: 'All is well',

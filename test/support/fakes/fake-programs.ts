@@ -10,7 +10,7 @@ import { scratchDirectory } from '../temporary.ts';
  * shell checks as its unit's user, so with this output it needn't switch users. `DynamicUser`
  * makes this work even if the user isn't in /etc/passwd.
  */
-export const OWN_ACCOUNT = `DynamicUser=yes\nUID=${process.getuid?.()}\nGID=${process.getgid?.()}`;
+export const OWN_ACCOUNT_PROPERTIES = `DynamicUser=yes\nUID=${process.getuid?.()}\nGID=${process.getgid?.()}`;
 
 /**
  * Installs fake programs at the front of PATH until the test ends, and returns their directory.

@@ -71,8 +71,10 @@ function machinesObstacle({
   const requiredPrograms = areCopies
     ? ['dpkg-deb', '/lib/systemd/systemd', 'dbus-daemon']
     : ['dpkg-deb', 'debootstrap'];
-  const missing = requiredPrograms.filter((program) => !commandSync(['which', program]).isSuccess);
-  if (missing.length > 0) return `there is no ${missing.join(' and no ')}`;
+  const missingPrograms = requiredPrograms.filter(
+    (program) => !commandSync(['which', program]).isSuccess,
+  );
+  if (missingPrograms.length > 0) return `there is no ${missingPrograms.join(' and no ')}`;
   if (
     architecture === 'arm64' &&
     process.arch !== 'arm64' &&

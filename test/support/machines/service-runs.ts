@@ -70,9 +70,11 @@ export class ServiceRuns {
    * has never run.
    */
   holderOf(service: string): Machine | null {
-    const last = this.of(service).at(-1);
-    if (last === undefined || last.lastAtMs < Date.now() - ENDED_AFTER_SILENCE_MS) return null;
-    return this.#machines.all.find(({ name }) => name === last.host)!;
+    const latestRun = this.of(service).at(-1);
+    if (latestRun === undefined || latestRun.lastAtMs < Date.now() - ENDED_AFTER_SILENCE_MS) {
+      return null;
+    }
+    return this.#machines.all.find(({ name }) => name === latestRun.host)!;
   }
 
   /**

@@ -63,7 +63,7 @@ export class Netlab {
   /** The start of the names of this lab's namespaces. */
   readonly #namePrefix: string;
   /** The host numbers that `addContainer` has handed out. */
-  readonly #containers: number[] = [];
+  readonly #containerNumbers: number[] = [];
   #drops: Drop[] = [];
   #noises: Noise[] = [];
   /** Cleans up if the process exits without having closed the lab. */
@@ -113,8 +113,8 @@ export class Netlab {
    * container is a namespace. Its eth0 is connected to a new interface docker0 on the host.
    */
   async addContainer(host: number): Promise<number> {
-    const container = this.hostCount + this.#containers.length + 1;
-    this.#containers.push(container);
+    const container = this.hostCount + this.#containerNumbers.length + 1;
+    this.#containerNumbers.push(container);
     const name = this.#namespaceOf(container);
     await command(['ip', 'netns', 'add', name]);
     await command(
@@ -364,7 +364,7 @@ export class Netlab {
 
   #allNamespaces(): string[] {
     return [
-      ...[...this.#hosts(), ...this.#containers].map((host) => this.#namespaceOf(host)),
+      ...[...this.#hosts(), ...this.#containerNumbers].map((host) => this.#namespaceOf(host)),
       this.#switchName(),
     ];
   }

@@ -5,7 +5,7 @@ import type { BrowserContextOptions, Page } from 'playwright-core';
 import { until } from '../until.ts';
 
 /** The timeout for anything on a page. It's long because the browser is slow on a busy machine. */
-const WAIT_MS_MAX = 120_000;
+const PAGE_TIMEOUT_MS = 120_000;
 
 /** Returns the path of Chromium or Chrome, or null if neither is installed. */
 export function findChromium(): string | null {
@@ -27,7 +27,7 @@ export async function openPage(url: string, options: BrowserContextOptions): Pro
   const { chromium } = await import('playwright-core');
   const browser = await chromium.launch({ executablePath: findChromium()! });
   const page = await browser.newPage(options);
-  page.setDefaultTimeout(WAIT_MS_MAX);
+  page.setDefaultTimeout(PAGE_TIMEOUT_MS);
   await page.goto(url);
   return Object.assign(page, { [Symbol.asyncDispose]: () => browser.close() });
 }
@@ -35,5 +35,5 @@ export async function openPage(url: string, options: BrowserContextOptions): Pro
 /** Waits until the page shows this text. Unlike Playwright's `getByText`, it's case-sensitive. */
 export function waitForText(page: Page, text: string): Promise<void> {
   const isShown = async () => (await page.locator('body').innerText()).includes(text);
-  return until(isShown, `the page shows "${text}"`, WAIT_MS_MAX);
+  return until(isShown, `the page shows "${text}"`, PAGE_TIMEOUT_MS);
 }

@@ -14,7 +14,7 @@ interface ContainerOptions {
 
 export class Container extends Host {
   readonly #host: Host;
-  readonly #published: readonly string[];
+  readonly #publishedProtocols: readonly string[];
   /** The functions that remove the host's current port forwarding rules. */
   readonly #forwardingRemovers: LiftFault[] = [];
 
@@ -23,7 +23,7 @@ export class Container extends Host {
     this.name = host.name;
     this.ip = host.ip;
     this.#host = host;
-    this.#published = published;
+    this.#publishedProtocols = published;
   }
 
   /** Creates a container on `host`, without starting its agent. */
@@ -51,7 +51,7 @@ export class Container extends Host {
     await this.loseAddress();
     await this.run(`ip address add ${internalIp}/16 dev eth0; ip route add default via 172.17.0.1`);
     for (const lift of this.#forwardingRemovers.splice(0)) await lift();
-    for (const protocol of this.#published) {
+    for (const protocol of this.#publishedProtocols) {
       const match = `ip daddr ${this.ip} ${protocol} dport 7946`;
       this.#forwardingRemovers.push(await this.#host.forward(match, internalIp));
     }

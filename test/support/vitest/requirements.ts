@@ -20,7 +20,7 @@ export function requirementTags(): TestTagDefinition[] {
   return [
     defineTag('root', 'root', isRoot),
     defineTag('mounts', 'root and mount namespaces', isRoot && succeeds('unshare --mount true')),
-    defineTag('cgroups', 'root and writable cgroups', isRoot && succeeds(TRY_CGROUP)),
+    defineTag('cgroups', 'root and writable cgroups', isRoot && succeeds(CGROUP_TRIAL_SCRIPT)),
     defineTag(
       'limits',
       'root and cgroups of version 1',
@@ -74,7 +74,7 @@ const PROGRAMS = [
 ];
 
 /** A shell script that succeeds if we may create a cgroup of version 2. */
-const TRY_CGROUP =
+const CGROUP_TRIAL_SCRIPT =
   'trial=$(findmnt -nfo TARGET -t cgroup2) && trial=$trial/quorate-trial-$$ && mkdir "$trial" && rmdir "$trial"';
 
 /**
