@@ -84,9 +84,10 @@ export async function handler(args: TagArgs): Promise<number> {
 }
 
 /**
- * Returns the `withAgent` options for changing tags. If this user can't open the admin socket, we
- * use the agent's less privileged socket for locks (client/sockets.ts). That socket accepts tags
- * too, provided that they have a TTL.
+ * Returns the `withAgent` options for changing tags. `only` is the path of the socket to use, or
+ * null to let `withAgent` search as usual. If this user can't open the admin socket, we use the
+ * agent's less privileged socket for locks (client/sockets.ts). That socket accepts tags too,
+ * provided that they have a TTL.
  */
 function permittedSocketOptions({ socket, io }: TagArgs): { readonly only: string | null } {
   const adminPath = socket ?? findSocket(io.env, io.uid);

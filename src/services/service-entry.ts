@@ -29,8 +29,8 @@ type Verdict =
   /** The first check hasn't finished, so there is no service yet, and nothing to report. */
   | { readonly kind: 'unchecked' }
   /**
-   * The file can't be used. A service from an earlier version of the file carries on, unless the
-   * problem is a conflict with another file.
+   * The file can't be used. A service that is running here carries on. After a conflict with
+   * another file, an idle service stops requesting its lock.
    */
   | { readonly kind: 'refused'; readonly problem: string }
   /** The service uses the file's current settings. */
@@ -41,7 +41,7 @@ type Verdict =
 export interface EntryDependencies {
   readonly createService: (file: ServiceFile) => Service;
   readonly log: (text: string) => void;
-  /** Called when the entry's report has changed. */
+  /** Called when the file is refused for a new reason. */
   readonly onChange: () => void;
 }
 
@@ -56,8 +56,8 @@ export class ServiceEntry {
   /** When to read the file again, if it is refused. */
   #recheckAtMs = 0;
   /**
-   * Other names under which some host may be running this service. They come from a rename, or from
-   * files with the same unit or address. The service may only start once their locks are unused.
+   * The names of the locks that must be unused before this service starts: its name before a
+   * rename, or the names of files with the same unit or address.
    */
   #otherNames: readonly string[] = [];
   #service: Service | null = null;
@@ -104,7 +104,6 @@ export class ServiceEntry {
     return unit !== null && !isBound(unit);
   }
 
-  /** Returns the deferred edit if the service has stopped by now, and otherwise null. */
   #deferredEditIfStopped(): ServiceFile | null {
     if (this.#verdict.kind !== 'deferred' || this.#service?.isActive) return null;
     return this.#verdict.next;
@@ -139,7 +138,7 @@ export class ServiceEntry {
   }
 
   /**
-   * Treats this new file as a rename of any just `removed` file that had the same settings, and
+   * If a file in `removed` had the same settings as this new file, assumes that it was renamed, and
    * remembers the old name.
    */
   detectRename(removed: readonly ServiceEntry[]): void {
@@ -163,7 +162,10 @@ export class ServiceEntry {
     return false;
   }
 
-  /** Refuses the file and stops its service, because other files name the same unit or address. */
+  /**
+   * Refuses the file because other files name the same unit or address, and stops its idle service.
+   * `planScan` reports no conflict for a service that is running here.
+   */
   refuseConflict({ resource, rivals }: Conflict): void {
     this.#otherNames = rivals;
     this.stop(`another file names ${resource}`);

@@ -16,8 +16,9 @@ import type { RenewalResult } from '../../run/lease-holder.ts';
 const POLL_MS = 1;
 
 /**
- * Renews the leases with these client ids, and returns a result for each, in the same order. If the
- * request fails or times out, every result is `silence`.
+ * Renews the leases of a program's locks. Each lock has its own client id, and `clients` lists
+ * those ids. Returns a result for each id, in the same order. If the request fails or times out,
+ * every result is `silence`.
  */
 export function renewBlocking(
   socketPath: string,

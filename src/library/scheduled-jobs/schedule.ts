@@ -33,9 +33,9 @@ import { interruptedError, JobReporter } from './job-reporter.ts';
 import { type DueRun, sleepUntil, Timetable } from './timetable.ts';
 
 /**
- * How often we call `#postponeDeadline`. A job's *deadline* is the time by which its next run
- * should start. The agents report the job as overdue five minutes after the deadline, and this
- * interval gives us two checks in those five minutes.
+ * How often we check whether an edit of the schedule has postponed a job's *deadline*, the time by
+ * which its next run should start. The agents report the job as overdue five minutes after the
+ * deadline, so we get two checks in that time.
  */
 const DEADLINE_POLL_MS = 120_000;
 
@@ -74,9 +74,8 @@ export class Scheduler {
     const stop = anySignal(this.#deps.closing.stopJobs, stopping.signal).signal;
     setMaxListeners(0, stop);
     const job = new Job({ name, timetable, terms, callback, onError, stop }, this.#deps);
-    // Make `close` wait for the schedule to end. The timeout of `close` grows with the longest
-    // `graceMs` that is tracked. An idle job needs no such time, so we pass `graceMs` only for
-    // runs.
+    // Make `close` wait for the schedule to end. We omit `graceMs`, so that an idle job doesn't
+    // lengthen the timeout of `close`.
     const untrack = this.#deps.closing.track({ name });
     void job.runWhenDue().finally(untrack);
 
@@ -192,8 +191,8 @@ class Job {
     let lastKnownRunMs = last?.atMs ?? Date.now();
     reporter.checkForExpired(lastKnownRunMs, new Date());
 
-    // Start just before the first tick that is due, but no later than now. A wrong clock may have
-    // put the last run in the future, and we shouldn't wait until then.
+    // `runs` yields the ticks after the given time, so we subtract 1 to include the first due tick.
+    // We cap that time at now, in case a wrong clock put the last run in the future.
     for await (const due of timetable.runs(Math.min(firstDueMs - 1, Date.now()), stop)) {
       const tick = new Date(due.atMs);
       const outcome = await this.#runOneTick(due);

@@ -12,8 +12,8 @@ import { asMonotonic, LONG_AGO, type MonotonicMs } from '../../base/pure/monoton
 import type { Timings } from '../../base/pure/timings.ts';
 
 /**
- * A round trip is healthy up to `baseIntervals` times `Timings.baseIntervalMs` (500 ms by default),
- * or `minMs` if that is more. A slower one suggests that a host is short of CPU.
+ * A round trip is healthy if it takes at most a tenth of `Timings.baseIntervalMs`, or 50 ms if that
+ * is more. A slower one suggests that a host is short of CPU.
  */
 const HEALTHY_ROUND_TRIP = { baseIntervals: 0.1, minMs: 50 };
 
@@ -68,7 +68,7 @@ export class Budget {
     return true;
   }
 
-  /** Returns when the balance reaches `target`, if we spend nothing more. */
+  /** Returns the time at which the balance reaches `target`, if we spend nothing more. */
   #timeOfBalance(target: number): MonotonicMs {
     const { at, balance, perSecond } = this.#lastSpend;
     return asMonotonic(at + (1000 * (target - balance)) / perSecond);

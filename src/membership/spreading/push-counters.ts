@@ -2,9 +2,9 @@
 //
 // Once per gossip round (a second by default), we *push* a digest to a random peer. The digest has
 // to fit in one datagram, so in a large cluster it may take minutes until we mention a given
-// member. Some changes can't wait, such as a *doubt*, our request that peers probe a member too.
-// They go to a few random peers right away as *news*, and each peer passes them on. News reaches
-// about 19 in 20 members, and anti-entropy.ts covers the rest.
+// member. Some things can't wait. For example, when we *doubt* that a member is alive, we want our
+// peers to probe it. Urgent entries go to a few random peers right away as *news*, and each peer
+// passes them on. News reaches about 19 in 20 members, and anti-entropy.ts covers the rest.
 
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -20,9 +20,10 @@ import { Vouches } from './vouches.ts';
 /** How many peers get a piece of news from each member that learns it. */
 export const FAN_OUT = 3;
 /**
- * How many recent suspects each round's push includes. A suspect may have said goodbye while we
- * were cut off, and the peer's answer then tells us so. Comparing checksums (anti-entropy.ts)
- * wouldn't reveal that, since they only cover live members.
+ * How many recent suspects (`MemberList.countedSuspects`) each round's push includes. We include
+ * suspects because one may have shut down cleanly while we were cut off, and the peer's answer
+ * tells us if it has. Comparing checksums (anti-entropy.ts) wouldn't reveal that, since they only
+ * cover live members.
  */
 const SUSPECTS_PER_PUSH = 12;
 /** How many other members fit in a digest. One entry is our own. */
@@ -123,7 +124,10 @@ export class DigestSender {
     step.send(to, { kind: 'news', entries: this.#digestOf(members, step.now) });
   }
 
-  /** Returns the entries for our answer to a push: whatever we know better than its sender. */
+  /**
+   * Returns the entries for our answer to a push. Our own entry comes first. A pushed member is
+   * included if we have newer data about it, or if we suspect it and the sender doesn't doubt it.
+   */
   entriesForAnswer(pushed: readonly DigestEntry[], now: MonotonicMs): DigestEntry[] {
     const members = pushed
       .map((entry) => {
@@ -146,6 +150,7 @@ export class DigestSender {
   }
 }
 
+/** Returns a member's entry. Its age is the time since the member's last known heartbeat. */
 export function digestEntryOf(member: Member, now: MonotonicMs): DigestEntry {
   const { incarnation, counter, load, values, isDoubted } = member;
   const ageMs = Math.max(0, now - member.sentAtByAge);

@@ -1,6 +1,7 @@
-// `quorate ui`: prints the URL of the cluster's web page. If we find no fixed `--http` port on
-// which the agent serves it, we proxy the page on loopback until Ctrl-C. Any local user can connect
-// to the proxy, so its URL carries a secret, which the browser trades for a cookie.
+// `quorate ui`: prints the URL of the cluster's web page. If the agent has a fixed `--http` port,
+// the URL points there. Otherwise, or if we may not read the agent's settings, we proxy the page on
+// loopback until Ctrl-C. Any local user can connect to the proxy, so its URL carries a secret (the
+// `key` parameter), which the browser trades for a cookie.
 
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -121,8 +122,7 @@ async function findEndpoints(
     const { settings } = await agent.requestJson('GET', '/v1/config');
     return { http: String(settings.http?.value), socket: readOnlyPath(agent.socketPath) };
   } catch (error) {
-    // This user isn't allowed to open the main socket, so `agent` is already using the read-only
-    // one.
+    // This user may not open the admin socket, so `agent` is already using the read-only one.
     if (error instanceof Failure && error.exitCode === EXIT.permission) {
       return { http: '', socket: agent.socketPath };
     }

@@ -50,7 +50,8 @@ const BOOT_TARGETS = [
   'graphical.target',
 ];
 /**
- * Dependencies that we ignore: the root file system, systemd's helpers, the agent and lease units.
+ * Dependencies that we ignore: the root file system, systemd's helpers, D-Bus, and quorate's own
+ * units.
  */
 const INFRASTRUCTURE = /^(-\.mount$|systemd-|dbus|quorate\.service$|quorate-lease@)/;
 /** Matches a mount source that is a disk: a path under /dev, or a tag such as UUID=. */
@@ -73,9 +74,10 @@ export async function findLeftBehind(unit: Partial<Unit>): Promise<LeftBehind | 
 }
 
 /**
- * Returns the direct and indirect dependencies of `unit`, or null if systemd does not answer. It
- * leaves out boot targets, `INFRASTRUCTURE` and mounts that exist regardless of the service. The
- * search is breadth first, with one query for each level.
+ * Returns the loaded services, timers, targets and mounts that `unit` depends on, directly or
+ * indirectly. Returns null if systemd does not answer. We leave out boot targets, `INFRASTRUCTURE`
+ * and mounts that exist regardless of the service. The search is breadth first, with one query for
+ * each level.
  */
 async function findAllDependencies(unit: Partial<Unit>): Promise<Unit[] | null> {
   const seen = new Set([unit.Id, ...BOOT_TARGETS]);
@@ -114,10 +116,9 @@ function isHostMount(unit: Unit): boolean {
 }
 
 /**
- * Returns a mount's source, as What= in its unit files gives it. systemd's `What` property is only
- * a fallback: once a bind mount is active, the property names the underlying disk instead of the
- * directory. We would then take the mount for a disk, and refuse a service's second start after
- * allowing its first.
+ * Reads a mount's source from What= in its unit files. We use systemd's `What` property only as a
+ * fallback, because for an active bind mount it names the underlying disk. If we relied on the
+ * property, a service could pass our check at its first start and fail it at the next.
  */
 async function configuredSourceOf({ Id, What }: Unit): Promise<string> {
   const text = (await outputOf('systemctl', ['cat', Id])) ?? '';

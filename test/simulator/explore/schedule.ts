@@ -1,12 +1,12 @@
 // A *schedule* lists the points at which a run deviates from the normal order of events. The
 // director (director.ts) makes one *decision* each time it handles an event, and a schedule refers
 // to these decisions by number. A schedule is short enough to type on a command line. With the same
-// story and seed, it always reproduces the same run.
+// test scenario (a *story*, see story.ts) and seed, it always reproduces the same run.
 
 /**
  * The ways to deviate at an event.
  * - `lost`: the packet never arrives.
- * - `later`: the packet arrives a second late, or the story's act happens a second late.
+ * - `later`: the packet, or an action of the test such as a lock request, is delayed by a second.
  * - `overtaken`: the event waits until another event has reached the same host, or until no other
  *   event can go first.
  * - `crash-before`, `crash-after`: the host loses power just before or after its write becomes
