@@ -1,4 +1,5 @@
-// Suggests a correction for a typo: the valid word with the smallest edit distance.
+// Suggests a correction for a typo: the valid word with the smallest edit distance. If the input
+// has three letters or more, a word that begins with it counts as one edit away.
 
 /** Longer input is truncated, to bound the cost of the comparison. */
 const WORD_LENGTH_MAX = 64;
@@ -7,13 +8,14 @@ const WORD_LENGTH_MAX = 64;
 export function nearest(word: string, candidates: Iterable<string>): string | null {
   const typed = word.slice(0, WORD_LENGTH_MAX);
   let best: string | null = null;
-  // We allow two edits, or one for every three letters if that is more. But two edits can turn a
-  // short word into an unrelated one, such as `list` into `disk`. So `isPlausible` also requires
-  // the candidate to be long enough for the number of edits.
+  // We allow two edits, or one for every three letters if that is more. A candidate has to beat
+  // `bestDistance`, so we start one above that limit.
   let bestDistance = Math.max(2, Math.floor(typed.length / 3)) + 1;
   for (const candidate of candidates) {
     const isPrefix = typed.length >= 3 && candidate.startsWith(typed);
     const distance = isPrefix ? 1 : editDistance(typed, candidate);
+    // Two edits turn `list` into `disk`, so a candidate must be more than twice as long as the
+    // number of edits. For one edit, two letters are enough.
     const isPlausible = candidate.length > (distance === 1 ? 1 : 2 * distance);
     if (distance < bestDistance && isPlausible) {
       best = candidate;

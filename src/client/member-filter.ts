@@ -15,7 +15,7 @@ export interface MembersFilter {
    * With an array, a host has to match every item.
    */
   readonly tag?: string | readonly string[] | undefined;
-  /** A state, or an array of states. `'reachable'` is allowed too. */
+  /** A host has to be in any one of these states. */
   readonly state?: StateFilter | readonly StateFilter[] | undefined;
 }
 
@@ -23,6 +23,7 @@ export interface MembersFilter {
 type Candidate = Pick<MemberJson, 'state' | 'isReachable' | 'tags'>;
 
 export function memberMatcher({ tag = [], state }: MembersFilter): (member: Candidate) => boolean {
+  // A string may list several states, separated by commas.
   const states = typeof state === 'string' ? state.split(',') : state;
   const wantedTags = [...new Set([tag].flat())].map(splitTag);
   const hasState = (member: Candidate): boolean =>

@@ -35,7 +35,8 @@ export type ChildEnd =
 /** The processes of a workload, as its supervisor controls them. Services implement this too. */
 export interface ChildGroup {
   /**
-   * Sends a signal to all processes. A reload signal, such as SIGHUP, goes to the main one alone.
+   * SIGTERM asks the workload to stop, and SIGKILL kills it. What other signals do depends on the
+   * implementation.
    */
   signal(name: NodeJS.Signals): void;
   /** Asks for a graceful shutdown. If this is missing, all processes get SIGTERM instead. */
@@ -67,15 +68,21 @@ export interface WorkloadContext {
    * A service doesn't start until this promise resolves. A rejection counts as a failure to start.
    */
   readonly isReady?: Promise<unknown>;
-  /** Called when the service's unit has finished starting. */
+  /** Called when the service has finished starting. */
   readonly onStarted?: () => void;
   /** Called when the main process has ended. Others may still be running. */
   readonly onEnd: (end: ChildEnd) => void;
   /** Called if the command could not be started. */
   readonly onFailure: (reason: string) => void;
-  /** Called if the guard fails, or if it had to kill the command because `run` didn't. */
+  /**
+   * Called if the supervisor should give up. Either the guard has failed, or `run` missed the
+   * deadline and the guard had to kill the command.
+   */
   readonly onUnguarded: (reason: string) => void;
-  /** Called if the service is running, but has failed its health check or lost its address. */
+  /**
+   * Called if the service should be stopped although it hasn't ended: for example, because it fails
+   * its health check, has lost its address, or is stuck in systemd's queue.
+   */
   readonly onUnhealthy: (reason: string) => void;
 }
 
@@ -155,8 +162,9 @@ const GATE_SCRIPT = `read -r _ <&3 && [ "$PPID" = "$0" ] && exec "$@" 3<&-`;
 
 // The script with which the guard kills the group. Processes can fork while others are being
 // killed, so the script makes several passes. A fork bomb may keep any program from starting, so
-// the script kills with shell builtins, and its early passes don't run `sleep`. `readProcess`
-// explains the stat file.
+// the script kills with shell builtins, and its early passes don't run `sleep`.
+//
+// After `set`, `$1` is a process's state, `$3` its Unix process group and `$4` its session.
 const KILL_SCRIPT = `[ "$cgroup" ] && echo 1 >"$cgroup/cgroup.kill"
 kill -s KILL -- "-$session"
 for pause in 0 0 0 0 0 1 1 1 1 1; do
@@ -171,8 +179,8 @@ for pause in 0 0 0 0 0 1 1 1 1 1; do
   [ $pause = 0 ] || sleep $pause
 done`;
 
-// The kill script for a guard that runs in Node. It kills the cgroup and the process group itself
-// before it runs `KILL_SCRIPT`, because a fork bomb may keep a shell from starting.
+// The kill script for a guard that runs in Node. A fork bomb may keep a shell from starting, so
+// this script first kills the cgroup and the process group from Node, and then runs `KILL_SCRIPT`.
 const NODE_KILL_SCRIPT = `const { cgroup, session } = process.env;
 try { if (cgroup) require('node:fs').writeFileSync(cgroup + '/cgroup.kill', '1'); } catch {}
 try { process.kill(-session, 'SIGKILL'); } catch {}
@@ -318,6 +326,9 @@ class CommandGroup implements ChildGroup {
     }
   }
 
+  /**
+   * Sends a signal to all processes. A reload signal, such as SIGHUP, goes to the main one alone.
+   */
   signal(name: NodeJS.Signals): void {
     const { pid } = this.#child;
     if (pid === undefined) return;
@@ -330,7 +341,8 @@ class CommandGroup implements ChildGroup {
       try {
         process.kill(-processGroup, name);
       } catch {
-        // The process group is empty, or belongs to another user. `isGone` tells the two apart.
+        // The process group is empty, or belongs to another user. We can ignore both cases here,
+        // because the supervisor learns of any survivor from `isGone`.
       }
     }
   }

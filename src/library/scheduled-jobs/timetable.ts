@@ -87,11 +87,11 @@ export class Timetable {
   }
 
   /**
-   * Returns the deadline for the run after `atMs`, or 0 if there is no such run. If that run hasn't
-   * started five minutes after its deadline, the agents report the job as overdue.
+   * Returns the time by which the agents should expect the first run after `atMs` to start, or 0 if
+   * there is no such run. If it hasn't started five minutes later, they report the job as overdue.
    *
-   * Without `catchUpMs`, a run may start until the next one is due. We still use the run's own tick
-   * as its deadline, or a missed monthly job would be reported a month late.
+   * Without `catchUpMs`, we return that run's tick rather than its `untilMs`, which is the
+   * following tick. Otherwise, a missed monthly job would be reported a month late.
    */
   nextDeadlineMs(atMs: number): number {
     const nextMs = this.next(atMs);
@@ -167,8 +167,9 @@ export function sleepUntil(
       stop.removeEventListener('abort', check);
       settle();
     };
-    // The timer above doesn't notice when the wall clock jumps, so we also poll. The poll ignores a
-    // test's fake timers, or a test that skips ahead would run thousands of polls.
+    // The timer above doesn't notice when the wall clock jumps, so we also poll. The poll uses a
+    // real timer (real-timers.ts). With a fake one, a test that skips ahead would run thousands of
+    // polls.
     const clockPoll = setInterval(check, CLOCK_POLL_MS).unref();
     stop.addEventListener('abort', check);
     check();

@@ -9,8 +9,8 @@
 // that a verdict takes 10 s with five members and minutes with a thousand. So we add a second kind
 // of evidence: unanswered probes. Probabilities multiply, so the two phis add up.
 //
-// One set of estimates serves all members, because their counters reach us by the same random
-// paths. Only round trips are kept per member (probe-timeouts.ts).
+// We estimate the usual age of a heartbeat counter, and the packet loss, once for all members,
+// because their counters reach us by the same random paths.
 
 import { clamp } from '../../base/pure/numbers.ts';
 

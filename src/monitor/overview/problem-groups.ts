@@ -46,12 +46,14 @@ export function groupByCodeAndSubject<Problem extends HostProblemJson>(
 }
 
 /**
- * Returns the line for a group, using the message and hint of the group's first problem. The line
- * begins with the hosts that report this message, unless the problem is cluster-wide or the group
- * only concerns this host.
+ * Returns the line for a group, such as "A and B: MESSAGE; similar problems with web and db on C".
+ * The message and the hint are those of the group's first problem.
  *
- * Hosts with a different message go at the end, as "similar problems on B". Writing "A and B: the
- * clock is 5 s off" would be false if B's clock were 90 s off.
+ * - "A and B" are the hosts that report this message. They are left out if the problem is
+ *   cluster-wide, or if the group only concerns this host.
+ * - "web and db" are the group's other subjects, if it has any.
+ * - "C" is any host with a different message. Listing it with A and B could be false: their clocks
+ *   may be 5 s off, and C's 90 s.
  */
 export function summarizeGroup(
   group: readonly HostProblemJson[],

@@ -70,8 +70,8 @@ const UNCONFIRMED = refused(
 );
 
 /**
- * The timeout for a change to the cluster state, in sixths of a lease. The voters remember a
- * request for the same length of time.
+ * The timeout for a change to the cluster state, in units of `baseIntervalMs`. The voters remember
+ * a request for the same length of time (`REQUEST_TTL_INTERVALS`).
  */
 const CHANGE_TIMEOUT_INTERVALS = 60;
 
@@ -104,7 +104,10 @@ export class CommandHandler {
     if (result !== null) step.completeCommand(ticket, result);
   }
 
-  /** Returns whether this agent could leave now, given the voters and the failover delay. */
+  /**
+   * Returns whether this agent could leave now: neither the failover delay nor the lifecycle's own
+   * checks (R7) would refuse a `leave`.
+   */
   mayLeave(time: StepTime): boolean {
     return this.#failoverDelayLeaveRefusal(time) === null && this.#lifecycle.mayLeave(time.now);
   }
@@ -181,8 +184,9 @@ export class CommandHandler {
       return gossipOnlyRefusal(info.name);
     }
 
-    // Without a majority, we refuse changes to the cluster state's settings and entries (see
-    // `#changeEntry`). Such a change could only take effect later, when it may no longer be wanted.
+    // Without a majority, we refuse commands that change a setting or an *entry*: a named value in
+    // the cluster state, such as the mark on a drained host. Such a change could only take effect
+    // later, when it may no longer be wanted.
     const mayChange = components !== null && canChangeClusterState;
     switch (command.kind) {
       case 'leave':
@@ -382,7 +386,8 @@ export class CommandHandler {
   }
 
   /**
-   * Writes the entry that stops a lock or drains a host, whatever the entry held before (R9).
+   * Sets or removes the entry that marks a lock as stopped or a host as drained, whatever the entry
+   * held before (R9).
    *
    * Our cluster state may be stale. Suppose we're at version 10, and `web` was stopped in 11 and
    * started again in 12. If we asked to stop it now, we would mistake version 11 for our own
@@ -405,9 +410,9 @@ export class CommandHandler {
       if (request !== null && isSettled(request, clusterState)) {
         if (!isOverruled(request, clusterState)) return DONE;
         if (entryOf(clusterState, entry.namespace, entry.name) !== null) return OVERRULED;
-        // Our compare-and-set failed, but the entry doesn't exist, so nobody has overruled us. A
-        // request to create an entry also fails if any other entry is removed in the meantime (see
-        // `lastRemovalVersion`), so we retry.
+        // The entry doesn't exist, so there is no rival value to report, and we retry. A request to
+        // create an entry fails whenever any entry is removed in the meantime, even an unrelated
+        // one (see `lastRemovalVersion`).
         request = null;
       }
       if (isLeaseConfirmed()) {
@@ -521,8 +526,8 @@ export class CommandHandler {
   }
 
   /**
-   * Removes a host that is gone. If the host's role has changed, it may be both in the member list
-   * as a gossip-only member and in the cluster state, so we check both places.
+   * Removes a host that is gone. A host that has changed its role can appear twice: as a
+   * gossip-only member, and in the cluster state. So we look in both places.
    */
   #forget(
     ticket: number,
@@ -576,8 +581,9 @@ export class CommandHandler {
       if (refusal !== null) return refusal;
     }
 
-    // A host that is gone for good needn't stay drained. Keep this below the refusals, because a
-    // refused command must change nothing (I12).
+    // A host that is gone for good needn't stay drained, but we keep the mark if its session is
+    // still open. Keep this below the refusals, because a refused command must change nothing
+    // (I12).
     const drained = entryOf(clusterState, 'drained', name);
     if (drained !== null && session?.end !== null) {
       paxos.request(
@@ -590,8 +596,8 @@ export class CommandHandler {
       // Gossip-only members never see the cluster state, so we also tell them through gossip.
       if (session?.end === 'silent') {
         const listEntry = this.#membership.list.get(session.incarnation);
-        // The host's announcement of its own exit may have arrived late, and `dismiss` would
-        // overwrite it. So we only dismiss a host that has announced no exit.
+        // The host's announcement of its exit may have arrived after the voters declared it silent.
+        // `dismiss` would overwrite that announcement, so we only call it if there is none.
         const isSuspect = listEntry?.isLive === false && listEntry.departed === null;
         if (isSuspect) this.#membership.dismiss(listEntry, step);
       }

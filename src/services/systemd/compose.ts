@@ -11,6 +11,9 @@
 //
 // The check only catches mistakes, not attacks: whoever can edit the file can use Docker to become
 // root anyway.
+//
+// Compose calls the entries of its file *services*. We call them *containers*, because a service is
+// something else in quorate.
 
 import { execFile } from 'node:child_process';
 import { hostname } from 'node:os';

@@ -30,8 +30,8 @@ function listenTo(socket: Socket): void {
 }
 
 /**
- * Reports the end of a worker whose connection has closed. The kernel closes the connection as the
- * process dies, when it can run no more code. To be safe, we still wait until the process is gone.
+ * Reports the end of a worker whose connection has closed. The kernel only closes the connection
+ * once the process can run no more code. To be safe, we still wait until the process is gone.
  */
 async function reportEnd(index: number, pid: number): Promise<void> {
   while (isAlive(pid)) await nextTurn();
