@@ -59,7 +59,7 @@ export class ServiceEntry {
    * The names of the locks that must be unused before this service starts: its name before a
    * rename, or the names of files with the same unit or address.
    */
-  #otherNames: readonly string[] = [];
+  #blockingLockNames: readonly string[] = [];
   #service: Service | null = null;
   #ended: Promise<void> = Promise.resolve();
 
@@ -83,7 +83,7 @@ export class ServiceEntry {
   }
 
   get hasOtherNames(): boolean {
-    return this.#otherNames.length > 0;
+    return this.#blockingLockNames.length > 0;
   }
 
   /** Returns the file's current state for `planScan`, and rereads the file if necessary. */
@@ -144,7 +144,9 @@ export class ServiceEntry {
   detectRename(removed: readonly ServiceEntry[]): void {
     const hash = this.#file?.hash;
     if (hash === undefined) return;
-    this.#otherNames = removed.filter(({ file }) => file?.hash === hash).map(({ name }) => name);
+    this.#blockingLockNames = removed
+      .filter(({ file }) => file?.hash === hash)
+      .map(({ name }) => name);
   }
 
   /**
@@ -152,9 +154,9 @@ export class ServiceEntry {
    * not, refuses the file until a later scan finds them unused.
    */
   checkOtherNames(locks: readonly LockJson[] | null): boolean {
-    const problem = whyRenameWaits(this.#otherNames, locks);
+    const problem = whyRenameWaits(this.#blockingLockNames, locks);
     if (problem === null) {
-      this.#otherNames = [];
+      this.#blockingLockNames = [];
       return true;
     }
     this.refuse(problem);
@@ -167,7 +169,7 @@ export class ServiceEntry {
    * `planScan` reports no conflict for a service that is running here.
    */
   refuseConflict({ resource, rivals }: Conflict): void {
-    this.#otherNames = rivals;
+    this.#blockingLockNames = rivals;
     this.stop(`another file names ${resource}`);
     this.refuse(
       `${rivals.join('.toml, ')}.toml also names ${resource}, so two hosts could use it: delete one of them`,

@@ -2,7 +2,7 @@
 // and then stays with it.
 
 import { expect, test } from 'vitest';
-import { ownMessage } from '../simulator/checkers/checker.ts';
+import { authoredMessageOf } from '../simulator/checkers/checker.ts';
 import { range } from '../simulator/scenes/simulation.ts';
 import { atRest } from '../simulator/script/setups.ts';
 import { bareCluster } from '../simulator/tests/bare-cluster.ts';
@@ -31,7 +31,7 @@ function cutOff(seed: number, side: readonly number[], bridge: number) {
   world.watcher!.stepped = (host, effects) => {
     for (const effect of host.index === LONER ? effects : []) {
       if (effect.kind !== 'send' || effect.envelope.message.kind !== 'relayed') continue;
-      if (ownMessage(effect.envelope) !== null) for (const to of effect.to) asked.add(to);
+      if (authoredMessageOf(effect.envelope) !== null) for (const to of effect.to) asked.add(to);
     }
   };
   world.run(cutMs + 8000);

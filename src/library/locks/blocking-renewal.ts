@@ -16,22 +16,27 @@ import type { RenewalResult } from '../../run/lease-holder.ts';
 const POLL_MS = 1;
 
 /**
- * Renews the leases of a program's locks. Each lock has its own client id, and `clients` lists
- * those ids. Returns a result for each id, in the same order. If the request fails or times out,
- * every result is `silence`.
+ * Renews the leases of a program's locks. Each lock has its own client id, which the caller passes
+ * in `clientIds`. Returns a result for each id, in the same order. If the request fails or times
+ * out, every result is `silence`.
  */
 export function renewBlocking(
   socketPath: string,
-  clients: readonly string[],
+  clientIds: readonly string[],
   timeoutMs: number,
 ): readonly RenewalResult[] {
   const sentAt = instantOf(HOST_CLOCKS);
   try {
-    const body = post(socketPath, '/v1/lease/renew', JSON.stringify({ clients }), timeoutMs);
+    const body = post(
+      socketPath,
+      '/v1/lease/renew',
+      JSON.stringify({ clients: clientIds }),
+      timeoutMs,
+    );
     const { leases } = JSON.parse(body) as LeasesJson;
-    return clients.map((_, i) => ({ kind: 'answer', message: leases[i] ?? null, sentAt }));
+    return clientIds.map((_, i) => ({ kind: 'answer', message: leases[i] ?? null, sentAt }));
   } catch {
-    return clients.map(() => ({ kind: 'silence', reason: `no agent answered at ${socketPath}` }));
+    return clientIds.map(() => ({ kind: 'silence', reason: `no agent answered at ${socketPath}` }));
   }
 }
 

@@ -80,7 +80,7 @@ export class Budget {
  * 2018), an agent sends less when answers are late. Lost packets don't lower the fraction, since
  * loss calls for more retries.
  */
-export function healthOf(roundTripMs: number, { baseIntervalMs }: Timings): number {
+export function allowanceFactor(roundTripMs: number, { baseIntervalMs }: Timings): number {
   const { baseIntervals, minMs } = HEALTHY_ROUND_TRIP;
   return Math.min(1, Math.max(baseIntervals * baseIntervalMs, minMs) / roundTripMs);
 }

@@ -110,7 +110,7 @@ export async function checkCompose(compose: readonly string[], slice: string): P
     throw new Failure(EXIT.config, lines.join('\n  '), HINT);
   }
   const docker = compose[0]!.endsWith('-compose') ? 'docker' : compose[0]!;
-  const problem = validateDaemon(
+  const problem = daemonProblem(
     await runForJson<DockerInfo>([docker, 'info', '--format={{json .}}']),
   );
   if (problem !== null) throw new Failure(EXIT.config, problem, HINT);
@@ -142,12 +142,7 @@ function requiredEdits({ services = {} }: ComposeProject, slice: string): string
  * Returns why this Docker daemon is unsafe, or null. `cgroup_parent` only refers to our slice if
  * the daemon asks this host's systemd to create the containers' cgroups.
  */
-function validateDaemon({
-  Name,
-  CgroupDriver,
-  SecurityOptions,
-  ServerErrors,
-}: DockerInfo): Refusal {
+function daemonProblem({ Name, CgroupDriver, SecurityOptions, ServerErrors }: DockerInfo): Refusal {
   if (ServerErrors?.[0] !== undefined) return `Docker doesn't answer: ${ServerErrors[0]}`;
   const risk = 'so its containers would outlive the lease';
   if (Name !== hostname()) {
