@@ -62,11 +62,7 @@ export const MUTANTS: Readonly<Record<string, Edit>> = {
   'a doubt never expires': ['doubts', ' || ageMs >= DOUBT_MS_MAX', ''],
   'a problem in doubt is over': ['alert-sender', '[...doubtedEntries, ...stillOpen]', 'stillOpen'],
   'an unsure host sends': ['alert-sender', 'this.#lastInDoubtAtMs + 1', '0'],
-  'all-clear hides what is stopped': [
-    'alert-text',
-    'allClearText(setAsideClause)',
-    "'All is well'",
-  ],
+  'all-clear hides what is stopped': ['alert-text', 'allClearText(setAside)', "'All is well'"],
 };
 
 export const pathOf = ([file]: Edit): string => `src/monitor/hooks/${file}.ts`;

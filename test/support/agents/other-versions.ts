@@ -44,7 +44,7 @@ export function nextVersionEdits(raiseAfterMs: number): Edit[] {
     insertAfter(
       'src/quorum/lease/heartbeats.ts',
       'step.send(addresses, heartbeat);',
-      "step.send(voters, { kind: 'added-kind' });",
+      "step.send(addresses, { kind: 'added-kind' });",
     ),
     insertAfter('src/quorum/dispatch.ts', 'switch (message.kind) {', "case 'added-kind': return;"),
     // Add a field to the state file.
