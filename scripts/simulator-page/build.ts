@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Plugin } from 'esbuild';
 import { CIPHER_OVERHEAD_BYTES } from '../../src/network/encryption/index.ts';
-import { applyEdits, REPO_ROOT, readEditableSources } from '../../test/simulator/hunt.ts';
+import { applyEdits, REPO_ROOT, readEditableSources } from '../../test/simulator/apply-edits.ts';
 import { MUTANTS, type Mutant } from '../../test/simulator/mutants.ts';
 import { range } from '../../test/simulator/scenes/simulation.ts';
 import type { Game } from './game.ts';

@@ -2,7 +2,7 @@
 // caught, run `npm run sim -- --suite=mutants`.
 
 import { expect, test } from 'vitest';
-import { applyEdits, readEditableSources } from '../hunt.ts';
+import { applyEdits, readEditableSources } from '../apply-edits.ts';
 import { MUTANTS } from '../mutants.ts';
 
 const sources = readEditableSources();
