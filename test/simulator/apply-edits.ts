@@ -3,15 +3,24 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Plugin } from 'esbuild';
-import type { Mutant } from './mutants.ts';
+import { MUTANTS, type Mutant } from './mutants.ts';
 
 export const REPO_ROOT = join(import.meta.dirname, '..', '..');
 
-/** Returns a plugin that feeds esbuild the edited sources. The files on disk stay untouched. */
-export function mutationPlugin(mutant: Mutant, sources: ReadonlyMap<string, string>): Plugin {
-  const texts = applyEdits(mutant, sources);
+/** Returns the edited sources of the mutant with this name, by path. Without a name, it's empty. */
+export function sourcesOfMutant(name: string | undefined): ReadonlyMap<string, string> {
+  if (name === undefined) return new Map();
+  const mutant = MUTANTS.find((candidate) => candidate.name === name);
+  if (mutant === undefined) {
+    throw new Error(`no mutant is called ${name}. To list them: npm run sim -- --mutate=list`);
+  }
+  return applyEdits(mutant, readEditableSources());
+}
+
+/** Returns a plugin that feeds esbuild these texts instead of the files at their paths. */
+export function editedSourcesPlugin(texts: ReadonlyMap<string, string>): Plugin {
   return {
-    name: mutant.name,
+    name: 'edited-sources',
     setup(build) {
       build.onLoad({ filter: /\.ts$/ }, ({ path }) => {
         const contents = texts.get(path);
