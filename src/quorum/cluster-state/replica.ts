@@ -34,11 +34,19 @@ export interface Epoch {
   readonly needed: number;
 }
 
-/** A cluster state that we have just started to use. It may not be on our disk yet. */
+/**
+ * A cluster state that we have just started to use. It may not be on our disk yet.
+ *
+ * Take care when you compare it with `before`. If we have skipped versions, something that looks
+ * the same in both may have been changed and changed back. Only a number that never goes back, such
+ * as the epoch or a token, proves that nothing has happened (R15).
+ */
 export interface Adoption {
   readonly clusterState: ClusterState;
   /** The cluster state that we used until now, or null if we had none. */
   readonly before: ClusterState | null;
+  /** Whether `before` isn't the version just before this one, as is usual after a snapshot. */
+  readonly hasSkipped: boolean;
   /** This agent proposed the change. */
   readonly isOwn: boolean;
 }
@@ -235,7 +243,8 @@ export class Replica {
     if (isNewDelay) this.failoverDelaySince = step.now;
 
     this.#self.clusterState = clusterState;
-    this.adoptions.push({ clusterState, before, isOwn });
+    const hasSkipped = before?.version !== clusterState.version - 1;
+    this.adoptions.push({ clusterState, before, hasSkipped, isOwn });
     this.hasDiverged = false;
   }
 }

@@ -1,0 +1,68 @@
+// R15: a voter misses more versions than its peers can resend, and catches up by snapshot. It must
+// not act on requests that were met meanwhile, and the snapshot alone must not delay a failover.
+// skipped-epochs.test.ts and skipped-copy.test.ts have the cases in which it does have to wait.
+
+import { expect, test } from 'vitest';
+import { LIMITS } from '../../src/quorum/index.ts';
+import type { SimulatedAgent, SimulatedCluster } from '../simulator/script/cluster.ts';
+import { request, timeUntil } from '../simulator/script/holders.ts';
+import { atRest, failureReportedAtMs } from '../simulator/script/setups.ts';
+
+const versionOf = (agent: SimulatedAgent): number => agent.node.clusterState!.version;
+
+/** Has the agent take enough locks, one per version, that a host which missed them must skip. */
+function decideManyVersions(cluster: SimulatedCluster, agent: SimulatedAgent): void {
+  for (let number = 1; number <= LIMITS.deltasMax + 1; number++) {
+    request(agent, `lock${number}`, number);
+    cluster.pass(50);
+  }
+}
+
+test('a request that was met and undone in skipped versions is not carried out again', () => {
+  const { cluster, leader, others } = atRest(3);
+  const [operatorHost, behind] = others;
+
+  // The voter hears the first request, but neither its outcome nor the second request.
+  cluster.isTcpAllowed = false;
+  cluster.shouldDrop = ({ from, to, messages }) =>
+    (from === behind || to === behind) &&
+    messages.some((message) =>
+      message.kind === 'request'
+        ? message.change.kind === 'use-key' && message.change.keyId === 2
+        : message.kind !== 'heartbeat' && message.kind !== 'ack',
+    );
+  for (const keyId of [1, 2]) {
+    operatorHost.command({ kind: 'use-key', keyId });
+    cluster.pass(200);
+    expect(leader.node.clusterState!.keyId).toBe(keyId);
+  }
+  decideManyVersions(cluster, leader);
+
+  cluster.isTcpAllowed = true;
+  cluster.shouldDrop = null;
+  cluster.pass(10_000);
+  expect(versionOf(behind)).toBe(versionOf(leader));
+  expect(leader.node.clusterState!.keyId).toBe(2);
+});
+
+test('a voter that only skips changes of locks does not delay a failover', () => {
+  const { cluster, leader, others } = atRest(3);
+  const [, behind] = others;
+  cluster.isTcpAllowed = false;
+  cluster.shouldDrop = ({ to, messages }) =>
+    to === behind && messages.some(({ kind }) => kind === 'deltas');
+  decideManyVersions(cluster, leader);
+  const newestVersion = versionOf(leader);
+  const crashedAtMs = cluster.scheduler.nowMs;
+  leader.crash();
+
+  cluster.pass(2000);
+  expect(newestVersion - versionOf(behind)).toBeGreaterThan(LIMITS.deltasMax);
+  cluster.isTcpAllowed = true;
+  cluster.shouldDrop = null;
+  expect(timeUntil(cluster, () => versionOf(behind) === newestVersion, 2000)).toBeLessThan(2000);
+
+  cluster.pass(10_000);
+  const failoverMs = failureReportedAtMs(cluster, leader, crashedAtMs) - crashedAtMs;
+  expect(failoverMs).toBeLessThan(behind.node.timings.failMs + 100);
+});
