@@ -190,7 +190,9 @@ export class Replica {
     );
 
     this.#deltas.set(version, change);
-    this.#deltas.delete(version - LIMITS.deltasMax);
+    for (const kept of this.#deltas.keys()) {
+      if (kept <= version - LIMITS.deltasMax) this.#deltas.delete(kept);
+    }
 
     // While an earlier version is still being written, this one has to queue behind it.
     const mayWriteLater =
