@@ -64,13 +64,23 @@ export class Replica {
   /** The versions adopted while handling the current input. Other components are told afterward. */
   readonly adoptions: Adoption[] = [];
   readonly #self: LocalNode;
-  /** The cluster state that we will use once it is on disk, or null if there is none. */
+  /**
+   * The cluster state that we will use once it is on disk, or null if there is none.
+   *
+   * Invariants: `clusterState.version <= #beingWritten.version`, and neither goes down while this
+   * process runs. A restart can take `clusterState` back, but never to another epoch, key or
+   * profile, because we only adopt those once they are on disk.
+   */
   #beingWritten: ClusterState | null = null;
   /** Whether we have deferred writing a change since the last call of `flushDeferredWrite`. */
   #hasDeferredWrite = false;
-  /** The current epoch, then the previous one if its acknowledgements still count. */
+  /**
+   * The current epoch, then the previous one if its acknowledgements still count.
+   *
+   * Invariant: the first is `clusterState.epoch`, and any second is exactly one less.
+   */
   #epochs: readonly Epoch[];
-  /** The most recent changes by version, for members that have missed them. */
+  /** The most recent changes by version, up to `deltasMax`, for members that have missed them. */
   readonly #deltas = new Map<number, Change>();
 
   constructor(
@@ -178,6 +188,17 @@ export class Replica {
   /**
    * Applies a decided change if it is the next one that we need. We ignore it if our copy has
    * diverged, or if this release can't apply it.
+   *
+   * The hard part is when we may act on the new version. Usually we do so at once. If we crash
+   * before it is written, we return to an older version, which is no different from a host that was
+   * slow to hear of it. Our Paxos promises are safe too, because they share one write with the
+   * cluster state: the disk never has promises for a version without the version before it.
+   *
+   * That reasoning fails if others rely on our never going back. Once we have acknowledged a
+   * heartbeat in a new epoch, the other voters count on our having left the old one (R7). Once we
+   * have given a workload a longer profile's deadline, our next process has to wait that long (R1).
+   * So a change of the voters or the profile is written first, and so is one of the key. Until the
+   * write is done, `newest` is ahead of `clusterState`, and further changes build on `newest`.
    */
   #applyDecided(version: number, change: Change, isOwn: boolean, step: Step): void {
     const base = this.newest;
@@ -248,6 +269,17 @@ export class Replica {
     const hasSkipped = before?.version !== clusterState.version - 1;
     this.adoptions.push({ clusterState, before, hasSkipped, isOwn });
     this.hasDiverged = false;
+  }
+
+  checkInvariants(): void {
+    const [current, previous] = this.#epochs;
+    assert(this.version <= (this.newest?.version ?? 0), 'we never write an older version');
+    assert(current?.epoch === this.clusterState?.epoch, 'the first epoch is the current one');
+    assert(
+      previous === undefined || previous.epoch + 1 === current?.epoch,
+      'acknowledgements only count from two consecutive epochs',
+    );
+    assert(this.#deltas.size <= LIMITS.deltasMax, 'the recent changes are bounded');
   }
 }
 

@@ -42,9 +42,19 @@ const EPOCHS_KEPT = 2;
 
 export class AckTracker {
   readonly #timings: Timings;
-  /** When each counter was first sent, oldest first. */
+  /**
+   * When each counter was first sent, oldest first.
+   *
+   * Invariant: the counters strictly increase, and a time never changes once it is recorded. So a
+   * higher counter was never sent earlier, and we can order acks by their counters.
+   */
   readonly #sentHeartbeats: { counter: number; sent: Instant }[] = [];
-  /** Each voter's newest ack in each of its last two epochs, newest epoch first. */
+  /**
+   * Each voter's newest ack in each of its last two epochs, newest epoch first.
+   *
+   * Invariants: a voter has at most one ack per epoch, so it never counts twice toward a majority.
+   * Every ack is for a heartbeat that we have sent: `counter <= newestCounter`.
+   */
   readonly #acks = new Map<NodeId, readonly StoredAck[]>();
 
   constructor(timings: Timings) {
@@ -99,6 +109,15 @@ export class AckTracker {
   /**
    * Returns the start of the session's lease, or null if it has none in this epoch. That is when we
    * sent the newest heartbeat that `needed` voters have acknowledged for the session.
+   *
+   * The voters needn't have acknowledged the same heartbeat, because an ack for a later one
+   * promises more. Suppose A, B and C have acknowledged the counters 50, 47 and 41. Then A and B, a
+   * majority, each made a promise after we sent 47, so the lease starts when we sent 47.
+   *
+   * An ack only counts if it names this session and this epoch. One for an earlier session says
+   * nothing about this one. And a voter that has missed a change still answers in its old epoch,
+   * in which it may have had a vote that it has lost since. Only a majority of one epoch is sure to
+   * include a voter whose waits protect the lease (R7).
    */
   leaseStart(
     voters: readonly NodeId[],
@@ -147,6 +166,17 @@ export class AckTracker {
 
   #ackOf(voter: NodeId, epoch: number): StoredAck | undefined {
     return this.#acks.get(voter)?.find((ack) => ack.epoch === epoch);
+  }
+
+  checkInvariants(): void {
+    for (const [newer, older] of this.#acks.values()) {
+      if (newer === undefined) continue;
+      assert(older === undefined || older.epoch < newer.epoch, 'a voter has one ack per epoch');
+      assert(
+        Math.max(newer.counter, older?.counter ?? 0) <= this.newestCounter,
+        'every ack is for a heartbeat that we have sent',
+      );
+    }
   }
 }
 
