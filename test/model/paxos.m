@@ -54,6 +54,7 @@ const
   AMNESIA: false;
   PROMISES_BEFORE_DISK: false;
   VOTERS_AHEAD_OF_DISK: false;
+  ANNOUNCES_BEFORE_DISK: false;
   VOTER_JUMP: false;
   NO_RECONFIG_DELAY: false;
   ACKS_ENDING_SESSION: false;
@@ -253,6 +254,7 @@ ruleset h: Host do alias me: host[h]; memory: host[h].memory; state: chain[host[
     ==> begin
       clear memory;
       memory.newest := v;
+      if ANNOUNCES_BEFORE_DISK & v > announced then announced := v; end;
     end;
 
     -- `#persistThenAdopt`, or else `mayWriteLater` in `#applyDecided`.

@@ -86,6 +86,37 @@ export const slowDisk: Scene = {
   },
 };
 
+export const loneVoterStalls: Scene = {
+  name: 'lone-voter-stalls',
+  story:
+    'a lone voter decides to add two voters, and is cut off while it slowly writes that; it ' +
+    'still renews its own lease, and nobody declares it failed',
+  nodes: 3,
+  untilMs: 60_000,
+  play(sim) {
+    const stallMs = 20_000;
+    sim.startExistingCluster(1);
+    const { disk } = sim.host(0);
+    const hasAcceptedVoters = (): boolean => sim.acceptedBy(0)?.change.voters?.kind === 'add';
+    // The write after the acceptance is the one that holds the decided cluster state.
+    disk.interceptWrite = (makeDurable, report) => {
+      if (!hasAcceptedVoters()) return false;
+      disk.interceptWrite = null;
+      const { nowMs } = sim.world;
+      // Whatever n1 has sent along with this write still arrives.
+      sim.isolate(nowMs + 100, nowMs + stallMs, 0);
+      sim.at(nowMs + stallMs, () => {
+        makeDurable();
+        report();
+      });
+      return true;
+    };
+    sim.expectTrue(stallMs, 'n1 is still writing the new voters', hasAcceptedVoters);
+    sim.expectQuorate(stallMs, [0]);
+    sim.expectRecovery(2 * stallMs, 15_000);
+  },
+};
+
 export const newEpoch: Scene = {
   name: 'new-epoch',
   story: 'three voters become five on a healthy network: nobody is fenced',
