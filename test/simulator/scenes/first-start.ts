@@ -93,6 +93,39 @@ export const wipedSeeds: Scene = {
   },
 };
 
+export const lateFounder: Scene = {
+  name: 'late-founder',
+  story:
+    'the last of three founders arrives just after another has begun to give up; that one makes ' +
+    'no promise, so the three start over',
+  nodes: 3,
+  untilMs: 60_000,
+  play(sim) {
+    const { hosts } = sim.world;
+    sim.addHosts();
+    sim.startHosts(200);
+
+    // Every write takes 300 ms, so that leaving takes a while. The last founder to enter the
+    // cluster only finishes its first write once another founder is leaving.
+    const entered = new Set<Host>();
+    const isAnyoneLeaving = (): boolean =>
+      hosts.some(({ process }) => process?.node.state === 'leaving');
+    for (const host of hosts) {
+      host.disk.interceptWrite = (makeDurable, report) => {
+        const finish = (): void => {
+          makeDurable();
+          report();
+        };
+        const isLast = !entered.has(host) && entered.add(host).size === hosts.length;
+        if (isLast) sim.when(sim.world.nowMs, isAnyoneLeaving, finish);
+        else sim.at(sim.world.nowMs + 300, finish);
+        return true;
+      };
+    }
+    sim.expectQuorate(sim.untilMs - 1, range(0, sim.nodes));
+  },
+};
+
 /**
  * Adds the hosts with a random configuration of seeds, and schedules their starts. The hosts in
  * `site` may start before the others.
