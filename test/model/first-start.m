@@ -23,17 +23,14 @@
 -- - Deltas. A founder adopts one before writing it, unlike the snapshot that we model. Meanwhile it
 --   can only do what it could do after the write, and a crash puts it back to before the delta.
 -- - Everything that a formed cluster does, including `leave` and `recover`.
--- - Wiping hosts just after a seed has joined. ASSUMPTION 3 DOESN'T RULE THIS OUT. New hosts take
---   that seed for new until its last packet is T_fail old, and we only count it as intact after
---   that. With WIPES_WAIT=false, HOSTS=6 and SEEDS=5, two clusters form. That takes more seeds than
---   anchors (see scenarios/first-start.test.ts).
+-- - The time between the moment that `newAtOneMoment` finds and the creation of the cluster. The
+--   model creates the attempt at that moment, and its creator may enter it at any later time.
 
 const
   HOSTS: 5;
   SEEDS: 3;
   ATTEMPTS: 2;
-  GIVING_UP: true;  -- Whether attempts can fail. Without that, more hosts can be checked.
-  WIPES_WAIT: true; -- See the end of "Left out".
+  GIVING_UP: true; -- Whether attempts can fail. Without that, more hosts can be checked.
 
   -- Each of these removes one rule, like the mutant of that name in test/simulator/mutants.ts.
   NO_SEED_MAJORITY: false;
@@ -60,7 +57,6 @@ var
     hasPromised: boolean; -- On disk.
     decision: enum { unknown, beingWritten, adopted }; -- Its copy of the first decision.
     departure: enum { staying, leaving, disowning }; -- In memory.
-    isKnownAsMember: boolean; -- No new host still hears this host as new.
   end;
   attempt: array [Attempt] of record
     outcome: enum { unused, undecided, formed, dissolved };
@@ -105,7 +101,6 @@ begin
   host[h].hasPromised := false;
   host[h].decision := unknown;
   host[h].departure := staying;
-  host[h].isKnownAsMember := false;
   dropInvitations(h);
 end;
 
@@ -123,12 +118,13 @@ end;
 
 -- Before there is a cluster (sentences 3 and 4) ---------------------------------------------------
 
-function mostSeedsSeemNew(): boolean;
+-- `newAtOneMoment`. The founders y and z count even if they only seem new.
+function areMostSeedsNew(y: Host; z: Host): boolean;
 var count: Count;
 begin
   count := 0;
   for h: Host do
-    if host[h].kind != noSeed & !host[h].isKnownAsMember then count := count + 1; end;
+    if host[h].kind != noSeed & (isNew(h) | h = y | h = z) then count := count + 1; end;
   end;
   return 2 * count > SEEDS;
 end;
@@ -141,15 +137,13 @@ begin return host[h].kind = anchor ? 1 : 0; end;
 ruleset a: Attempt; x: Host; y: Host; z: Host do
   rule "x creates a cluster with y and z"
     attempt[a].outcome = unused & isNew(x) & x != y & y != z & z != x
-    & !host[y].isKnownAsMember & !host[z].isKnownAsMember
     & (2 * (anchorCount(x) + anchorCount(y) + anchorCount(z)) > ANCHORS | FOUNDERS_WITHOUT_SEEDS)
-    & (mostSeedsSeemNew() | NO_SEED_MAJORITY)
+    & (areMostSeedsNew(y, z) | NO_SEED_MAJORITY)
   ==> begin
     attempt[a].outcome := undecided;
+    attempt[a].invites[x] := true;
     attempt[a].invites[y] := isNew(y);
     attempt[a].invites[z] := isNew(z);
-    host[x].cluster := a;
-    dropInvitations(x);
   end;
 end;
 
@@ -257,18 +251,12 @@ var count: Count;
 begin
   count := 0;
   for h: Host do
-    if h != wiped & host[h].kind != noSeed
-      & (WIPES_WAIT ? host[h].isKnownAsMember : isInFormedCluster(h))
-    then count := count + 1; end;
+    if h != wiped & host[h].kind != noSeed & isInFormedCluster(h) then count := count + 1; end;
   end;
   return 2 * count > SEEDS;
 end;
 
 ruleset h: Host do
-  rule "the last packet that showed a seed as new grows old"
-    host[h].kind != noSeed & isInFormedCluster(h) & !host[h].isKnownAsMember
-  ==> begin host[h].isKnownAsMember := true; end;
-
   rule "an operator wipes a host" !isNew(h) & (host[h].kind = noSeed | areMostSeedsIntactWithout(h))
   ==> begin startAsNewHost(h); end;
 end;

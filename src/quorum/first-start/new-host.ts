@@ -2,9 +2,9 @@
 // cluster, and the *seeds* are the hosts that the `join` setting names. This file gathers the facts
 // about both, and verdicts.ts decides.
 
-import { hash32, type Incarnation } from '../../base/pure/hash.ts';
+import { hash32, type Incarnation, keyOf } from '../../base/pure/hash.ts';
 import type { Address } from '../../base/pure/ids.ts';
-import { asMonotonic, type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
+import { asMonotonic, LONG_AGO, type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
 import type { Member, MemberList } from '../../membership/index.ts';
 import type { Voter } from '../cluster-state-types.ts';
 import type { LocalNode } from '../local-node.ts';
@@ -26,14 +26,20 @@ const LISTEN_INTERVALS = 1;
 /** Hosts take turns in the order of their ids. Each turn lasts this many base intervals. */
 const TURN_INTERVALS = 4;
 
+interface SeedAnswer {
+  readonly sender: Incarnation;
+  /** If the sender said that it has no cluster, when we asked. Otherwise null. */
+  readonly newAt: MonotonicMs | null;
+}
+
 export class NewHost {
   readonly #options: NodeOptions;
   readonly #self: LocalNode;
   readonly #list: MemberList;
   /** The hosts that each entry of `join` has resolved to. Each host is a list of addresses. */
   readonly #hostsByEntry = new Map<string, readonly (readonly Address[])[]>();
-  /** For each seed address, the process that last answered our request to join there. */
-  readonly #answeredBy = new Map<Address, Incarnation>();
+  /** For each seed address, the last answer to our requests to join there. */
+  readonly #answers = new Map<Address, SeedAnswer>();
   /** Since when we have been allowed to create a cluster. Null while we aren't. */
   #allowedSince: MonotonicMs | null = null;
   #createAt: MonotonicMs = NEVER;
@@ -56,14 +62,14 @@ export class NewHost {
     // addresses during a partition, and a minority of the seeds could then pass for a majority.
     if (hosts.length < (this.#hostsByEntry.get(entry)?.length ?? 0)) return;
     this.#hostsByEntry.set(entry, hosts);
-    for (const address of this.#answeredBy.keys()) {
-      if (!this.#isSeedAddress(address)) this.#answeredBy.delete(address);
+    for (const address of this.#answers.keys()) {
+      if (!this.#isSeedAddress(address)) this.#answers.delete(address);
     }
   }
 
-  /** Records which process answered our request to join at a seed's address. It may be our own. */
-  recordAnswer(address: Address, sender: Incarnation): void {
-    if (this.#isSeedAddress(address)) this.#answeredBy.set(address, sender);
+  /** Records the answer to our request to join at a seed's address. It may be our own. */
+  recordAnswer(address: Address, answer: SeedAnswer): void {
+    if (this.#isSeedAddress(address)) this.#answers.set(address, answer);
   }
 
   /** Updates `createAt`. If that time has come, returns the new cluster's first voters. */
@@ -100,6 +106,9 @@ export class NewHost {
 
   #verdict(now: MonotonicMs): NewHostVerdict {
     const list = this.#list;
+    const newAtBySender = new Map(
+      [...this.#answers.values()].map(({ sender, newAt }) => [keyOf(sender), newAt]),
+    );
     return newHostVerdict({
       self: this.#self,
       isRejoining: this.#options.isRejoining,
@@ -110,7 +119,13 @@ export class NewHost {
       hostsWithCluster: list.all.filter(
         (member) => !isNewHost(member) && list.isFresh(member, now),
       ),
-      newHosts: this.otherNewHosts(now),
+      newHosts: this.otherNewHosts(now).map(({ id, incarnation, info, directSince }) => ({
+        id,
+        incarnation,
+        info,
+        heardSince: directSince,
+        newAt: newAtBySender.get(keyOf(incarnation)) ?? LONG_AGO,
+      })),
     });
   }
 
@@ -129,7 +144,7 @@ export class NewHost {
         name: { entry, address: hosts.length === 1 ? null : addresses[0]! },
         addresses,
         answeredBy: addresses
-          .map((address) => this.#answeredBy.get(address))
+          .map((address) => this.#answers.get(address)?.sender)
           .filter((id) => id !== undefined),
       }));
     });

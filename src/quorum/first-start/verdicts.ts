@@ -30,6 +30,14 @@ export interface Host {
   readonly info: MemberInfo;
 }
 
+/** Another host without a cluster. It was certainly new from `heardSince` until `newAt`. */
+interface NewPeer extends Host {
+  /** Since when we have heard this process. */
+  readonly heardSince: number;
+  /** When we sent the last request to which it answered that it has no cluster, or LONG_AGO. */
+  readonly newAt: number;
+}
+
 /** One of the hosts that the entries of `join` resolve to. */
 export interface Seed {
   readonly name: SeedName;
@@ -53,7 +61,7 @@ export interface NewHostFacts {
   /** The live hosts that have a cluster or are rejoining one, even if known only by gossip. */
   readonly hostsWithCluster: readonly Host[];
   /** The other hosts without a cluster that we hear directly. */
-  readonly newHosts: readonly Host[];
+  readonly newHosts: readonly NewPeer[];
 }
 
 export type NewHostVerdict =
@@ -95,10 +103,36 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
     return { kind: 'hosts-missing', present: candidates.map(nameOf), needed };
   }
 
+  // With more seeds than anchors, the founders alone may not be a majority of the seeds.
+  const unconfirmed = seedShortfall(seeds, newAtOneMoment(founders, facts.newHosts));
+  if (unconfirmed !== null) return unconfirmed;
+
   // Candidates take turns in the order of their ids. Each may pick different founders, so we take
   // our rank among all candidates, rather than among our own founders.
   const turn = Math.min(candidates.filter(({ id }) => id < self.id).length, founders.length);
   return { kind: 'create', founders, turn };
+}
+
+/**
+ * Returns the founders, and as many other candidates as were certainly new together with them.
+ *
+ * Hearing a host as new only shows that it was new a little while ago. Suppose we hear seed E, it
+ * then joins a cluster that we can't reach, and seeds B and C are wiped. All three look new to us,
+ * although a majority of the five seeds has been in that cluster all along. So we look for a moment
+ * at which we already heard the hosts, and after which each still said that it had no cluster. The
+ * founders needn't say so, because one that has a cluster by now never joins ours.
+ */
+function newAtOneMoment(founders: readonly Host[], newHosts: readonly NewPeer[]): readonly Host[] {
+  const isFounder = ({ id }: Host): boolean => founders.some((founder) => founder.id === id);
+  const earliest = Math.max(0, ...newHosts.filter(isFounder).map(({ heardSince }) => heardSince));
+  const others = newHosts.filter(
+    (host) => host.info.meta.hasVoterRole && !isFounder(host) && host.newAt >= earliest,
+  );
+  const groups = others.map(({ newAt: moment }) =>
+    others.filter(({ heardSince, newAt }) => heardSince <= moment && moment <= newAt),
+  );
+  const [largest = []] = groups.sort((a, b) => b.length - a.length);
+  return [...founders, ...largest];
 }
 
 /**
