@@ -326,7 +326,8 @@ ruleset a: Peer do
       catchUp(a);
       if helper = 0 then catchUp(1 - a);
       else
-        if WRITES_ARE_REPORTED | !RESTORES then acceptedIn := latest; end; -- Else it's unused.
+        -- Otherwise any start may be a restore that nobody can detect, so we needn't keep track.
+        if WRITES_ARE_REPORTED | !RESTORES then acceptedIn := latest; end;
         b[helper].hasAccepted := true;
       end;
     end;
