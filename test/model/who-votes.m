@@ -8,13 +8,16 @@
 --
 -- With one process and no restores, assumption 2 holds, and I1 and I2 need none of the conditions
 -- below. With restores, they need WRITES_ARE_REPORTED. With two processes, restored or not, they
--- hold under the other four. The code ensures none of the five (undetected-copies.test.ts).
+-- hold under the other four, and the limits that follow. The code ensures none of these (see
+-- test/scenarios/undetected-copies.test.ts).
 --
 -- Left out:
 -- - Paxos. A ballot is a single step, so a vote never changes hands in the middle of one, and
 --   promises to proposers don't appear. A peer adopts a version as soon as it has accepted it.
 -- - With two processes, late packets, and restarts or pauses of the peers. So an answer is used at
 --   once or never. With one process, a single rule stands for all that these could make it believe.
+-- - Snapshots for the peers. With two processes, that is a further condition: a peer that skips a
+--   session of B may keep the wrong holder, and with three versions, that breaks I2.
 -- - With two processes, anything that a peer only learns by gossip or from a session's opening.
 --   That keeps the id with its holder for longer, and the asker gets `in-use` or `unclear`. Both
 --   can happen here anyway, as a pause or as a check that isn't sent.
@@ -289,14 +292,17 @@ function canDecide(p: Process; a: Peer): boolean; begin
 end;
 
 -- `applySessions` in cluster-members.ts.
-procedure catchUp(a: Peer); begin
-  if sessionIn[latest] != sessionIn[peer[a].version] then
-    peer[a].hasRevoked := false;
-    if sessionIn[latest].isOpen then peer[a].holder := sessionIn[latest].owner; end;
-    if peer[a].holder != GONE then peer[a].silence[GONE] := FAIL; end;
+procedure adoptNext(a: Peer); begin alias it: peer[a] do
+  it.version := it.version + 1;
+  if sessionIn[it.version] != sessionIn[it.version - 1] then
+    it.hasRevoked := false;
+    if sessionIn[it.version].isOpen then
+      it.holder := sessionIn[it.version].owner;
+      -- Even if the owner has exited since, it was heard when it asked for this session.
+      it.silence[GONE] := it.holder = GONE ? FAIL - 1 : FAIL;
+    end;
   end;
-  peer[a].version := latest;
-end;
+end; end;
 
 -- `endingSessions` in failed-hosts.ts: the process has exited, is silent, or has fenced itself.
 function mayEnd(s: Session): boolean; begin
@@ -305,7 +311,7 @@ function mayEnd(s: Session): boolean; begin
 end;
 
 ruleset a: Peer do
-  rule "a peer catches up" peer[a].version < latest ==> begin catchUp(a); end;
+  rule "a peer catches up" peer[a].version < latest ==> begin adoptNext(a); end;
 
   -- The majority consists of this peer and a process of B, or the other peer if `helper` is 0. The
   -- change may end B's session, open one for a process unless `opened` is 0, or do neither.
@@ -323,8 +329,8 @@ ruleset a: Peer do
         if ends then s.isOpen := false; end;
         if opened != 0 then s.owner := opened; s.number := latest; s.isOpen := true; end;
       end;
-      catchUp(a);
-      if helper = 0 then catchUp(1 - a);
+      adoptNext(a);
+      if helper = 0 then adoptNext(1 - a);
       else
         -- Otherwise any start may be a restore that nobody can detect, so we needn't keep track.
         if WRITES_ARE_REPORTED | !RESTORES then acceptedIn := latest; end;
