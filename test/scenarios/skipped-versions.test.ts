@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { LIMITS } from '../../src/quorum/index.ts';
 import type { SimulatedAgent, SimulatedCluster } from '../simulator/script/cluster.ts';
 import { request, timeUntil } from '../simulator/script/holders.ts';
-import { atRest, failureReportedAtMs } from '../simulator/script/setups.ts';
+import { atRest, failureReportedAtMs, quorate } from '../simulator/script/setups.ts';
 
 const versionOf = (agent: SimulatedAgent): number => agent.node.clusterState!.version;
 
@@ -43,6 +43,27 @@ test('a request that was met and undone in skipped versions is not carried out a
   cluster.pass(10_000);
   expect(versionOf(behind)).toBe(versionOf(leader));
   expect(leader.node.clusterState!.keyId).toBe(2);
+});
+
+// The agent's own `checkInvariants` fails if it still credits the first process with its session.
+test("a process has no session once a snapshot shows the end of its successor's", () => {
+  const { cluster, all, seeds } = atRest(4, { maxVoters: 3 });
+  const [proposer, , behind, restarting] = all;
+  cluster.isTcpAllowed = false;
+  cluster.shouldDrop = ({ from, to, messages }) =>
+    to === behind && (from?.node.name === 'n4' || messages.some(({ kind }) => kind === 'deltas'));
+  restarting.command({ kind: 'stop' });
+  cluster.pass(1000);
+  const successor = cluster.restart(restarting, { seeds });
+  expect(timeUntil(cluster, () => quorate(successor), 2000)).toBeLessThan(2000);
+  successor.command({ kind: 'stop' });
+  decideManyVersions(cluster, proposer);
+
+  cluster.isTcpAllowed = true;
+  cluster.shouldDrop = null;
+  cluster.pass(10_000);
+  expect(versionOf(behind)).toBe(versionOf(proposer));
+  expect(behind.node.member('n4', behind.nowMs())?.state).toBe('stopped');
 });
 
 test('a voter that only skips changes of locks does not delay a failover', () => {

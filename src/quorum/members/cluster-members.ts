@@ -380,6 +380,12 @@ export class ClusterMembers {
   #applySession(session: Session, step: Step): void {
     const { id, end } = session;
     if (end !== null) this.#endedAt.set(id, step.now);
+    // An id has one session at a time, so any earlier one is over, even if we have skipped the
+    // version that ended it (R15).
+    for (const other of [this.#holderById.get(id), ...this.#duplicates]) {
+      if (other?.id === id) other.session = null;
+    }
+
     const member = this.ofIncarnation(session.incarnation);
     // Only a recent direct packet shows that the process is running again. A gossiped counter can
     // look seconds younger than it is.
@@ -415,9 +421,6 @@ export class ClusterMembers {
     const member =
       this.ofIncarnation(incarnation) ??
       new ClusterMember(id, incarnation, session, this.#list, openedAt);
-    for (const other of [this.#holderById.get(id), ...this.#duplicates]) {
-      if (other?.id === id) other.session = null;
-    }
     member.session = session;
     member.info = session;
     this.#indexByIncarnation(member);
@@ -444,6 +447,17 @@ export class ClusterMembers {
       this.#byIncarnation.size <= this.#holderById.size + this.#duplicates.size,
       'each process has one incarnation',
     );
+    const openIncarnations = new Set(
+      this.#self.clusterState?.sessions
+        .filter(({ end }) => end === null)
+        .map(({ incarnation }) => keyOf(incarnation)),
+    );
+    for (const [key, member] of this.#byIncarnation) {
+      assert(
+        !member.hasSession || openIncarnations.has(key),
+        'a member only has a session that is open in the cluster state',
+      );
+    }
   }
 
   #sessionOf({ id, incarnation }: ClusterMember): Session | null {
