@@ -24,6 +24,6 @@ jobs:
       - run: >-
           sudo apt-get update && sudo apt-get install --yes
           conntrack createrepo-c debian-archive-keyring debootstrap dnsmasq-base
-          iputils-arping nftables qemu-user-static rpm
+          iputils-arping nftables qemu-user-static rpm rumur
       # The tests need root to boot Debian machines in namespaces.
       - run: sudo env "PATH=$PATH" CI=true npm run soak -- ${{ inputs.file }}

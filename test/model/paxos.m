@@ -1,4 +1,4 @@
--- Paxos over a chain of versions, while the voters change (R5 and R7 in RULES.md).
+-- Paxos over a chain of versions, while the voters change (R5 and R7 in RULES.md, with R2).
 --
 -- The model follows consensus/paxos.ts, consensus/paxos-proposer.ts, vote/acceptor.ts,
 -- cluster-state/replica.ts, disk-writes.ts and `durableState` in lifecycle/lifecycle.ts. A host

@@ -1,5 +1,6 @@
 -- Who may cast a voter's vote after a restart or a pause, or from a restored or copied disk (R6 in
--- RULES.md). It follows src/quorum/vote, members/cluster-members.ts and lifecycle/lifecycle.ts.
+-- RULES.md, with parts of R2, R3, R13 and R15). It follows src/quorum/vote,
+-- members/cluster-members.ts and lifecycle/lifecycle.ts.
 --
 -- There are three voters: B, whose processes we follow, and its two *peers*. Host H has a lease
 -- that rests on B. We assume the worst of the peers: one supports H whenever B does, and the other

@@ -69,6 +69,7 @@ const PROGRAMS = [
   'prometheus',
   'promtool',
   'python3',
+  'rumur',
   'strace',
   'systemd-notify',
 ];
