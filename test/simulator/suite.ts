@@ -188,6 +188,8 @@ async function playRandomSeeds(
     'ordinary',
     'overload',
     'longer-profile',
+    'undone-changes',
+    'passing-copy',
     'random-faults+failover-delay',
     'locks+failover-delay',
     'recovering+failover-delay',

@@ -4,7 +4,9 @@
 // The *original* is the host whose directory is copied. The *copy* is the agent that starts from
 // that directory on a spare machine. Host 0 is n1, host 1 is n2, and so on.
 
+import { drawSelectiveAction } from '../world/faults.ts';
 import type { Host } from '../world/host.ts';
+import { Laggards } from './laggards.ts';
 import type { Scene } from './scene.ts';
 import { nameOf, type Simulation } from './simulation.ts';
 
@@ -212,6 +214,60 @@ export const originalReturns: Scene = {
     sim.expectQuorate(stopMs - 1, [0, COPY_HOST]);
     sim.command(stopMs, COPY_HOST, { kind: 'stop' });
     sim.expectRecovery(healMs, RECOVERY_TIMEOUT_MS);
+  },
+};
+
+/**
+ * A random scene in which the original may never see its copy's session (R15).
+ *
+ * A copied disk breaks assumption 2, so arbitrary faults could break any invariant. We keep to the
+ * histories that R6 promises to survive. The other two voters keep running, nobody hears the
+ * original while the copy runs, and the random faults only begin once the copy has a session.
+ */
+export const passingCopy: Scene = {
+  name: 'passing-copy',
+  story:
+    'a copy stands in for an isolated voter while some kinds of message are lost or late, and ' +
+    'then the original returns and lags; I1 to I12 hold throughout, and L1 and L5 afterward',
+  nodes: 3,
+  untilMs: 41_000,
+  play(sim) {
+    const { random, world } = sim;
+    const copy = startClusterWithSpare(sim, 'copy');
+    // The original may exit when it learns of its copy, and then has to be restarted.
+    world.isSupervised = true;
+    const original = sim.host(random.below(3));
+    const others = sim.hostsExcept(original.index);
+    const [faultsFromMs, healedMs] = [12_000, 27_000];
+    // We leave the original's own packets alone, or it would rarely get a new session.
+    const laggards = new Laggards(sim, ['inbound']);
+
+    let reconnectOriginal = (): void => {};
+    sim.at(3000, () => {
+      reconnectOriginal = sim.beginFault({
+        kind: 'partition',
+        side: [original.index],
+        otherSide: [...others, COPY_HOST],
+      });
+      startCopy(original, copy);
+    });
+    // The copy is usually told to stop. We switch it off once it has had the time to do so.
+    const stopMs = faultsFromMs + random.between(1000, 7000);
+    if (random.chance(0.85)) sim.command(stopMs, COPY_HOST, { kind: 'stop' });
+    const goneMs = stopMs + world.timings.stopMs;
+    sim.at(goneMs, () => {
+      sim.beginFault({ kind: 'power-loss', host: COPY_HOST });
+      laggards.add(original.index);
+      reconnectOriginal();
+    });
+    sim.at(goneMs + random.between(0, 3000), () => laggards.allowSnapshots());
+
+    sim.expectQuorate(faultsFromMs - 1, [...others, COPY_HOST]);
+    for (let count = 1 + random.below(3); count > 0; count--) {
+      sim.injectFault(faultsFromMs, healedMs, drawSelectiveAction(random, world.hosts.length));
+    }
+    sim.at(healedMs, () => laggards.heal());
+    sim.expectRecovery(healedMs, RECOVERY_TIMEOUT_MS);
   },
 };
 

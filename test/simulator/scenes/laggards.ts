@@ -27,10 +27,13 @@ const TROUBLE_PROBABILITIES: readonly (readonly [MessageGroup, number])[] = [
   ['requests', 0.15],
 ];
 
-/** What happens to one group of messages on the way to the laggards, or on the way from them. */
+/** `inbound` leads from the other hosts to the laggards. */
+type Direction = 'inbound' | 'outbound';
+
+/** What happens to one group of messages between the laggards and the other hosts. */
 interface Trouble {
   readonly messages: MessageGroup;
-  readonly isInbound: boolean;
+  readonly direction: Direction;
   /** How late the messages are, or null if they are lost. */
   readonly lateMs: number | null;
 }
@@ -45,10 +48,11 @@ export class Laggards {
   readonly #healChanges: (() => void)[] = [];
   readonly #healTroubles: (() => void)[] = [];
 
-  constructor(sim: Simulation) {
+  /** Besides the changes, other messages may be lost or late in these `directions`. */
+  constructor(sim: Simulation, directions: readonly Direction[]) {
     this.#sim = sim;
     this.#changesLateMs = sim.random.chance(0.75) ? null : drawLateMs(sim.random);
-    this.#troubles = drawTroubles(sim.random);
+    this.#troubles = drawTroubles(sim.random, directions);
   }
 
   /** Makes this host lag from now on, unless it already does. */
@@ -73,8 +77,8 @@ export class Laggards {
     callAll(this.#healTroubles);
     const laggards = [...this.#hosts];
     const others = all.filter((other) => !laggards.includes(other));
-    for (const { messages, isInbound, lateMs } of this.#troubles) {
-      const [from, to] = isInbound ? [others, laggards] : [laggards, others];
+    for (const { messages, direction, lateMs } of this.#troubles) {
+      const [from, to] = direction === 'inbound' ? [others, laggards] : [laggards, others];
       this.#healTroubles.push(sim.beginFault({ kind: 'selective', from, to, messages, lateMs }));
     }
   }
@@ -90,13 +94,13 @@ export class Laggards {
   }
 }
 
-function drawTroubles(random: Random): Trouble[] {
+function drawTroubles(random: Random, directions: readonly Direction[]): Trouble[] {
   const troubles: Trouble[] = [];
   for (const [messages, probability] of TROUBLE_PROBABILITIES) {
-    for (const isInbound of [true, false]) {
+    for (const direction of directions) {
       if (!random.chance(probability)) continue;
       const lateMs = random.chance(0.5) ? null : drawLateMs(random);
-      troubles.push({ messages, isInbound, lateMs });
+      troubles.push({ messages, direction, lateMs });
     }
   }
   return troubles;

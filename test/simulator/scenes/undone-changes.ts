@@ -9,10 +9,11 @@
 // The other random scenes draw each fault's time and host independently, so they hardly ever line
 // up these steps. The scene stays within the assumptions.
 
-import type { Command, Effect, Random } from '../../../src/quorum/index.ts';
+import type { Change, Command, Effect, Random } from '../../../src/quorum/index.ts';
 import type { FaultAction } from '../world/faults.ts';
 import type { Host } from '../world/host.ts';
 import { Laggards } from './laggards.ts';
+import { NewVoters } from './new-voters.ts';
 import type { Scene } from './scene.ts';
 import { nameOf, range, type Simulation } from './simulation.ts';
 
@@ -26,8 +27,8 @@ const ANSWER_TIMEOUT_MS = 6000;
 const CHECK_INTERVAL_MS = 500;
 const LOCK = 'a';
 
-export const skippedVersions: Scene = {
-  name: 'skipped-versions',
+export const undoneChanges: Scene = {
+  name: 'undone-changes',
   story:
     'an operator makes and undoes changes while some hosts lag, and faults strike as they catch ' +
     'up by snapshot; I1 to I12 hold throughout, and L1 and L5 afterward',
@@ -47,6 +48,13 @@ export const skippedVersions: Scene = {
     }
 
     let round: Round | null = null;
+    const newVoters = new NewVoters(world);
+    world.watcher = {
+      stepped(host, effects) {
+        newVoters.stepped(host, effects);
+        round?.stepped(host, effects);
+      },
+    };
     const tidyUpOrPlay = (): void => {
       sim.at(world.nowMs + CHECK_INTERVAL_MS, tidyUpOrPlay);
       const leader = world.hosts[sim.leader];
@@ -86,7 +94,7 @@ class Round {
     const { random, world } = sim;
     this.#sim = sim;
     this.#operator = sim.host(random.chance(0.5) ? sim.leader : random.below(sim.nodes));
-    this.#laggards = new Laggards(sim);
+    this.#laggards = new Laggards(sim, ['inbound', 'outbound']);
     this.#doSubjectsLag = random.chance(0.7);
     if (!this.#doSubjectsLag) {
       for (const host of random.sample(range(0, sim.nodes), 1 + random.below(2))) {
@@ -96,12 +104,6 @@ class Round {
     for (const host of world.hosts) {
       this.#versions.set(host, host.process?.node.clusterState?.version ?? 0);
     }
-    world.watcher = {
-      stepped: (_host, effects) => this.#watchForProposal(effects),
-      onEvent: (host, event) => {
-        if (event.type === 'cluster-state-changed') this.#onAdopted(host, event.version);
-      },
-    };
     this.#give(drawOrders(sim, this.#operator.index), () =>
       this.#after(drawPauseMs(random), () => this.#undo()),
     );
@@ -111,11 +113,21 @@ class Round {
     return this.#isOver;
   }
 
+  /** Reacts to one step of a host's agent. */
+  stepped(host: Host, effects: readonly Effect[]): void {
+    for (const effect of effects) {
+      if (effect.kind === 'send' && effect.envelope.message.kind === 'accept') {
+        this.#onProposed(effect.envelope.message.change);
+      } else if (effect.kind === 'event' && effect.event.type === 'cluster-state-changed') {
+        this.#onAdopted(host, effect.event.version);
+      }
+    }
+  }
+
   /** Heals the round's faults, and cancels its remaining steps. */
   end(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#sim.world.watcher = null;
     this.#sim.world.narrate('world', 'healed: all faults');
     this.#laggards.heal();
     this.#healStrike();
@@ -138,17 +150,11 @@ class Round {
    * Makes the subject of the current order lag once the order seems to be proposed. If the subject
    * lagged any earlier, it would miss the versions before, and couldn't help to decide this one.
    */
-  #watchForProposal(effects: readonly Effect[]): void {
+  #onProposed(change: Change): void {
     const order = this.#unproposed;
     if (order === null || !this.#doSubjectsLag) return;
-    const isProposed = effects.some(
-      (effect) =>
-        effect.kind === 'send' &&
-        effect.envelope.message.kind === 'accept' &&
-        // Other changes may be proposed while a change of the voters waits for T_reconfig.
-        (order.command.kind !== 'voters' || effect.envelope.message.change.voters !== null),
-    );
-    if (!isProposed) return;
+    // Other changes may be proposed while a change of the voters waits for T_reconfig.
+    if (order.command.kind === 'voters' && change.voters === null) return;
     this.#unproposed = null;
     this.#after(0, () => this.#laggards.add(order.subject));
   }
