@@ -5,8 +5,13 @@
 // coincidences. We notice it at once, because each ack says how much longer its voter would refuse
 // to end a session. We know when the voter really got its vote from the hosts' disk writes.
 
-import type { Ack, ClusterState } from '../../../src/quorum/index.ts';
-import { CLOCK_RESOLUTION_MS, type Effect, type NodeId } from '../../../src/quorum/index.ts';
+import {
+  type Ack,
+  CLOCK_RESOLUTION_MS,
+  type ClusterState,
+  type Effect,
+  type NodeId,
+} from '../../../src/quorum/index.ts';
 import { authoredMessageOf } from '../checkers/checker.ts';
 import type { Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';

@@ -7,7 +7,8 @@
 // 4. Just after a host has skipped a version, another fault may strike.
 //
 // The other random scenes draw each fault's time and host independently, so they hardly ever line
-// up these steps. The scene stays within the assumptions.
+// up these steps. The scene stays within the assumptions. Besides the invariants, it checks that
+// every new voter waits (new-voters.ts).
 
 import type { Change, Command, Effect, Random } from '../../../src/quorum/index.ts';
 import type { FaultAction } from '../world/faults.ts';
@@ -55,6 +56,7 @@ export const undoneChanges: Scene = {
         round?.stepped(host, effects);
       },
     };
+    // A round's attempt to undo its change may fail, so we finish that before the next round.
     const tidyUpOrPlay = (): void => {
       sim.at(world.nowMs + CHECK_INTERVAL_MS, tidyUpOrPlay);
       const leader = world.hosts[sim.leader];
@@ -75,6 +77,7 @@ interface Order {
   readonly subject: number;
 }
 
+/** One round of the scene. It begins when it is created, and ends by itself. */
 class Round {
   readonly #sim: Simulation;
   /** The host on which the operator works. */
@@ -86,6 +89,7 @@ class Round {
   #unproposed: Order | null = null;
   /** The last version that each host has reported in this round. */
   readonly #versions = new Map<Host, number>();
+  /** Whether a fault follows the next skipped version. */
   #mayStrike = false;
   #healStrike = (): void => {};
   #isOver = false;
@@ -113,7 +117,7 @@ class Round {
     return this.#isOver;
   }
 
-  /** Reacts to one step of a host's agent. */
+  /** Watches one step of a host's agent for proposals and new versions. */
   stepped(host: Host, effects: readonly Effect[]): void {
     for (const effect of effects) {
       if (effect.kind === 'send' && effect.envelope.message.kind === 'accept') {
@@ -156,6 +160,7 @@ class Round {
     // Other changes may be proposed while a change of the voters waits for T_reconfig.
     if (order.command.kind === 'voters' && change.voters === null) return;
     this.#unproposed = null;
+    // We are in the middle of the proposer's step, so we let it send the proposal first.
     this.#after(0, () => this.#laggards.add(order.subject));
   }
 
@@ -172,6 +177,7 @@ class Round {
     });
   }
 
+  /** Schedules the round's strike, if it has one, once a host has skipped a version. */
   #onAdopted(host: Host, version: number): void {
     const hasSkipped = version > this.#versions.get(host)! + 1;
     this.#versions.set(host, version);
