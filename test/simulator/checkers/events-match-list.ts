@@ -63,7 +63,11 @@ export class EventsAgreeWithMemberList implements Checker {
    * comes too late for this, because the event waits for a disk write.
    */
   stepped(host: Host, _input: Input, effects: readonly Effect[]): null {
-    if (!this.#quorateHosts.has(host) || effects.every(({ kind }) => kind === 'send')) return null;
+    if (!this.#quorateHosts.has(host)) return null;
+    // A lease can end in a step that has no effects, when a voter's ack for a later epoch displaces
+    // the one that the lease rested on (src/quorum/lease/ack-tracker.ts).
+    const hasLease = this.#world.leases.of(host).remainingMs > 0;
+    if (hasLease && effects.every(({ kind }) => kind === 'send')) return null;
     const { node } = host.process!;
     const atMs = host.clock.nowMs();
     if (node.member(node.name, atMs)?.state === 'fenced') {
