@@ -10,7 +10,13 @@
 // up these steps. The scene stays within the assumptions. Besides the invariants, it checks that
 // every new voter waits (new-voters.ts).
 
-import type { Change, Command, Effect, Random } from '../../../src/quorum/index.ts';
+import {
+  type Change,
+  CLOCK_RESOLUTION_MS,
+  type Command,
+  type Effect,
+  type Random,
+} from '../../../src/quorum/index.ts';
 import type { FaultAction } from '../world/faults.ts';
 import type { Host } from '../world/host.ts';
 import { Laggards } from './laggards.ts';
@@ -211,7 +217,9 @@ function drawOrders(sim: Simulation, operator: number): Order[] {
   const holderOrAny = holder === -1 ? anyHost : holder;
   switch (random.below(8)) {
     case 0: {
-      const ms = random.below(4000);
+      // The uptime clock advances in whole ticks. If a lease ended between two of them, the checker
+      // of I7 would expect the end a few milliseconds too early, and report a gap in the lease.
+      const ms = CLOCK_RESOLUTION_MS * random.below(400);
       world.failoverDelayMsMax = Math.max(world.failoverDelayMsMax, ms);
       return [{ command: setFailoverDelay(ms), subject: anyHost }];
     }
