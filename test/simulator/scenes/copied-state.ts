@@ -221,7 +221,7 @@ export const originalReturns: Scene = {
  * A random scene in which the original may never see its copy's session (R15).
  *
  * A copied disk breaks assumption 2, so arbitrary faults could break any invariant. We keep to the
- * histories that R6 promises to survive. The other two voters keep running, nobody hears the
+ * histories that R6 is meant to detect. The other two voters keep running, nobody hears the
  * original while the copy runs, and the random faults only begin once the copy has a session.
  */
 export const passingCopy: Scene = {
