@@ -45,6 +45,71 @@ test('a request that was met and undone in skipped versions is not carried out a
   expect(leader.node.clusterState!.keyId).toBe(2);
 });
 
+test('nor does the agent that made the request repeat it', () => {
+  const { cluster, leader, others } = atRest(5);
+  const [behind, operatorHost] = others;
+  behind.command({ kind: 'use-key', keyId: 1 });
+  cluster.cutOneWay([leader, ...others.slice(1)], [behind]);
+  cluster.pass(3);
+  cluster.isolate(behind);
+  cluster.pass(1000);
+  expect(leader.node.clusterState!.keyId).toBe(1);
+  operatorHost.command({ kind: 'use-key', keyId: 2 });
+  cluster.pass(1000);
+  decideManyVersions(cluster, leader);
+
+  // A request that is sent before the snapshot arrives would still be carried out (see R15).
+  cluster.shouldDrop = ({ from, messages }) =>
+    from === behind &&
+    versionOf(behind) < versionOf(leader) &&
+    messages.some(({ kind }) => kind === 'request' || kind === 'relayed');
+  cluster.heal();
+  cluster.pass(20_000);
+  expect(versionOf(behind)).toBe(versionOf(leader));
+  expect(leader.node.clusterState!.keyId).toBe(2);
+});
+
+test('a voter that came back in skipped versions does not count as down all along', () => {
+  const { cluster, all, seeds } = atRest(6, { maxVoters: 5 }, 30_000);
+  const [proposer, , , behind, stopping] = all;
+  stopping.command({ kind: 'stop' });
+  cluster.pass(480_000);
+  const successor = cluster.restart(stopping, { seeds });
+  cluster.isolate(behind);
+  cluster.pass(150_000);
+  expect(quorate(successor)).toBe(true);
+  successor.command({ kind: 'stop' });
+  cluster.pass(1000);
+  decideManyVersions(cluster, proposer);
+
+  cluster.heal();
+  cluster.pass(20_000);
+  expect(proposer.node.clusterState!.voters.map(({ name }) => name)).toContain('n5');
+});
+
+// The failover delay keeps the first process's session open after the second has taken over its id.
+// The agent's own `checkInvariants` fails if it still credits that process with the session.
+test('a process has no session once a snapshot shows that its host was forgotten', () => {
+  const { cluster, all, seeds } = atRest(5, { maxVoters: 3 });
+  const [proposer, , , behind, forgotten] = all;
+  proposer.command({ kind: 'failover-delay', ms: 20_000, forMs: null });
+  cluster.pass(2000);
+  forgotten.crash();
+  const successor = cluster.restart(forgotten, { seeds });
+  cluster.pass(10_000);
+  cluster.isolate(behind);
+  successor.crash();
+  cluster.pass(30_000);
+  const forget = proposer.command({ kind: 'forget', name: 'n5' });
+  cluster.pass(1000);
+  expect(forget.result).toStrictEqual({ kind: 'done' });
+  decideManyVersions(cluster, proposer);
+
+  cluster.heal();
+  cluster.pass(10_000);
+  expect(versionOf(behind)).toBe(versionOf(proposer));
+});
+
 // The agent's own `checkInvariants` fails if it still credits the first process with its session.
 test("a process has no session once a snapshot shows the end of its successor's", () => {
   const { cluster, all, seeds } = atRest(4, { maxVoters: 3 });

@@ -348,6 +348,7 @@ export class ClusterMembers {
       this.#endedAt.delete(id);
       this.#backWhenDeclaredFailed.delete(id);
       this.#unlistDeadProcesses(session, step.now);
+      this.#clearSessionsOf(id);
       const member = this.#holderById.get(id);
       if (member !== undefined && member !== this.#ownMember) this.#remove(member);
     }
@@ -380,11 +381,7 @@ export class ClusterMembers {
   #applySession(session: Session, step: Step): void {
     const { id, end } = session;
     if (end !== null) this.#endedAt.set(id, step.now);
-    // An id has one session at a time, so any earlier one is over, even if we have skipped the
-    // version that ended it (R15).
-    for (const other of [this.#holderById.get(id), ...this.#duplicates]) {
-      if (other?.id === id) other.session = null;
-    }
+    this.#clearSessionsOf(id);
 
     const member = this.ofIncarnation(session.incarnation);
     // Only a recent direct packet shows that the process is running again. A gossiped counter can
@@ -406,6 +403,17 @@ export class ClusterMembers {
     // A host that was fenced is still running, and will ask for its next session.
     const isGone = end === 'stopped' || end === 'left' || (end === 'silent' && !isBack);
     if (isGone && member !== this.#ownMember) this.#remove(member);
+  }
+
+  /**
+   * Takes the session away from every process with this id. An id has one session at a time, so if
+   * the cluster state shows another one or none, the earlier one is over, even if we have skipped
+   * the version that ended it (R15).
+   */
+  #clearSessionsOf(id: NodeId): void {
+    for (const member of [this.#holderById.get(id), ...this.#duplicates]) {
+      if (member?.id === id) member.session = null;
+    }
   }
 
   wasBackWhenDeclaredFailed({ id }: Session): boolean {
