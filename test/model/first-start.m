@@ -22,7 +22,8 @@
 --   before it is on disk, so one that a crash undoes might as well not have happened.
 -- - Deltas. A founder adopts one before writing it, unlike the snapshot that we model. Meanwhile it
 --   can only do what it could do after the write, and a crash puts it back to before the delta.
--- - Everything that a formed cluster does, including `leave` and `recover`.
+-- - Everything that a formed cluster does, including `leave`. `recover` is left out too, although
+--   it is accepted in an attempt that never formed. Assumption 4 then rules out any other founder.
 -- - The time between the moment that `newAtOneMoment` finds and the creation of the cluster. The
 --   model creates the attempt at that moment, and its creator may enter it at any later time.
 
@@ -223,7 +224,8 @@ end;
 
 ruleset h: Host do alias me: host[h] do
   -- `founderVerdict` gives up in just the cases in which `mayDisown` holds, once a founder is
-  -- overdue. `whichContinues` adds one: a founder that has promised meets a working cluster.
+  -- overdue. `whichContinues` adds one: a founder that has promised meets a working cluster. That
+  -- cluster has formed, because a lease needs a session (`baseLeaseLeftMs` in lifecycle.ts).
   rule "a founder begins to leave"
     GIVING_UP & !isNew(h) & me.departure = staying
     & (mayDisown(h) | (isForming(h) & FOUNDER_WALKS_AWAY)

@@ -16,14 +16,14 @@
 --   having adopted it, and ends the host's session. One after the recovery begins the wait anew.
 -- - The refusals while the host is quorate or fencing, or names the wrong voters. Without them, the
 --   model has more histories. Every workload can be killed, and clocks are exact (durations.m).
--- - A second `recover`, and a longer profile (R1), which raises T_fail much as a delay does.
+-- - A second `recover`, and a longer profile (R1). A host that has missed the longer profile waits
+--   too briefly, but under assumption 4 that only matters for lost hosts, whose work is dead too.
 -- - News that is still on its way. We assume that the recovering host knows each survivor's current
 --   version, and that no survivor learns of a newer one afterward. The code doesn't ensure that. It
---   only knows the version in the last packet that came directly, and a lost host's last decision
---   may arrive late. If that decision changed the voters or raised the delay, and the survivor
---   doesn't hear the new generation, both run the workload (try NEWS_HAS_ARRIVED=false). That is
---   why assumption 4 requires the survivors to stay within reach until they have rejoined. The
---   model shows that nothing else depends on that requirement.
+--   only knows the version in the survivor's last packet, and a lost host's last decision may
+--   arrive late. If that decision changed the voters or raised the delay, and the generations
+--   don't meet, both run the workload (try NEWS_HAS_ARRIVED=false). That is why assumption 4 rules
+--   out late decisions.
 -- - Hosts that join after the recovery. They only get a session from a majority of survivors, which
 --   could renew the worker's lease just as well.
 -- - A wall clock that is far behind, which no assumption rules out either. Tokens only grow if the

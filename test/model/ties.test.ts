@@ -45,7 +45,7 @@ describe.each(MODEL_FILES)('%s', (file) => {
     const mutantName = name.toLowerCase().replaceAll('_', '-');
     const mutant = MUTANTS.find((candidate) => candidate.name === mutantName);
     expect(mutant?.caughtBy).toBeTypeOf('string');
-    const broken = mutant!.breaks.join().match(/\bR\d+\b/g) ?? [];
+    const broken: string[] = mutant!.breaks.join().match(/\bR\d+\b/g) ?? [];
     expect(modeledRules.filter((number) => broken.includes(number))).not.toEqual([]);
   });
 

@@ -22,6 +22,7 @@
 -- - With two processes, anything that a peer only learns by gossip or from a session's opening.
 --   That keeps the id with its holder for longer, and the asker gets `in-use` or `unclear`. Both
 --   can happen here anyway, as a pause or as a check that isn't sent.
+-- - With two processes, packets that another host relays (R3). All contact is direct.
 -- - `discountPause`, which only lengthens waits. No voter ever has to accept, so that adds nothing.
 -- - A lost disk. The host returns with a new id, so B never starts again, which the model allows.
 --   The host's name gives the new id no vote. That takes a change of the voters (R7).
