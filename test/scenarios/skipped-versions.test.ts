@@ -45,28 +45,20 @@ test('a request that was met and undone in skipped versions is not carried out a
   expect(leader.node.clusterState!.keyId).toBe(2);
 });
 
-test('nor does the agent that made the request repeat it', () => {
-  const { cluster, leader, others } = atRest(5);
-  const [behind, operatorHost] = others;
-  behind.command({ kind: 'use-key', keyId: 1 });
-  cluster.cutOneWay([leader, ...others.slice(1)], [behind]);
-  cluster.pass(3);
+test('an agent repeats its own unmet request after a snapshot', () => {
+  const { cluster, all } = atRest(4, { maxVoters: 3 });
+  const [proposer, , , behind] = all;
   cluster.isolate(behind);
-  cluster.pass(1000);
-  expect(leader.node.clusterState!.keyId).toBe(1);
-  operatorHost.command({ kind: 'use-key', keyId: 2 });
-  cluster.pass(1000);
-  decideManyVersions(cluster, leader);
-
-  // A request that is sent before the snapshot arrives would still be carried out (see R15).
+  decideManyVersions(cluster, proposer);
   cluster.shouldDrop = ({ from, messages }) =>
     from === behind &&
-    versionOf(behind) < versionOf(leader) &&
-    messages.some(({ kind }) => kind === 'request' || kind === 'relayed');
+    versionOf(behind) < versionOf(proposer) &&
+    messages.some(({ kind }) => kind === 'request');
   cluster.heal();
-  cluster.pass(20_000);
-  expect(versionOf(behind)).toBe(versionOf(leader));
-  expect(leader.node.clusterState!.keyId).toBe(2);
+
+  const useKey = behind.command({ kind: 'use-key', keyId: 1 });
+  cluster.pass(10_000);
+  expect(useKey.result).toStrictEqual({ kind: 'done' });
 });
 
 test('a voter that came back in skipped versions does not count as down all along', () => {
