@@ -32,8 +32,11 @@ await runProgram('model', HELP, { allowPositionals: true }, async ({ positionals
   }
 
   process.stderr.write(`checking ${file}, which takes minutes for the larger sizes …\n`);
-  const { violation, output } = await search(source);
+  const { violation, isLivenessSkipped, output } = await search(source);
   process.stdout.write(output);
+  if (violation === null && isLivenessSkipped) {
+    process.stdout.write("\nliveness wasn't checked, because a cover property was missed");
+  }
   // A cover property may be out of reach at this size. The checker counts that as an error.
   process.stdout.write(`\n${violation ?? 'no property is violated'}\n`);
   return violation === null ? 0 : 1;

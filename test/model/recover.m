@@ -20,10 +20,10 @@
 --   too briefly, but under assumption 4 that only matters for lost hosts, whose work is dead too.
 -- - News that is still on its way. We assume that the recovering host knows each survivor's current
 --   version, and that no survivor learns of a newer one afterward. The code doesn't ensure that. It
---   only knows the version in the survivor's last packet, and a lost host's last decision may
---   arrive late. If that decision changed the voters or raised the delay, and the generations
---   don't meet, both run the workload (try NEWS_HAS_ARRIVED=false). That is why assumption 4 rules
---   out late decisions.
+--   only knows the version in the survivor's last packet, which is old if it hears the survivor
+--   only by gossip. A decision may also arrive late, be completed by a vote that was on its way, or
+--   wait for a survivor's disk. If it changed the voters or raised the delay, and the generations
+--   don't meet, both run the workload (try NEWS_HAS_ARRIVED=false). Assumption 4 rules that out.
 -- - Hosts that join after the recovery. They only get a session from a majority of survivors, which
 --   could renew the worker's lease just as well.
 -- - A wall clock that is far behind, which no assumption rules out either. Tokens only grow if the

@@ -12,6 +12,8 @@ export interface Search {
   readonly violation: string | null;
   /** The `cover` properties that some state satisfies. */
   readonly reachedCovers: readonly string[];
+  /** Whether the model has a `liveness` property that the checker didn't look at. */
+  readonly isLivenessSkipped: boolean;
   /** All that the checker printed, including the steps of any counterexample. */
   readonly output: string;
 }
@@ -42,11 +44,9 @@ export async function search(source: string): Promise<Search> {
     throw new Error(`the search ended without a verdict:\n${output}`);
   }
   // Rumur counts a missed cover property as an error, and then doesn't check liveness.
-  if (violation === null && /^liveness /m.test(source) && output.includes('" not hit')) {
-    throw new Error(`liveness wasn't checked, because a cover property was missed:\n${output}`);
-  }
+  const isLivenessSkipped = /^liveness /m.test(source) && output.includes('" not hit');
   const reachedCovers = [...output.matchAll(/^\tcover "(.*)" hit /gm)].map(([, name]) => name!);
-  return { violation, reachedCovers, output };
+  return { violation, reachedCovers, isLivenessSkipped, output };
 }
 
 async function compileAndRun(source: string): Promise<string> {

@@ -17,9 +17,10 @@ for (const [file, { small, forSwitches }] of Object.entries(SIZES)) {
     test('every property holds, and every cover property is reached', async () => {
       const reached = new Set<string>();
       for (const size of small) {
-        const { violation, reachedCovers } = await search(withConstants(source, size));
-        expect(violation, `npm run model -- ${asArguments(file, size)}`).toBeNull();
-        for (const cover of reachedCovers) reached.add(cover);
+        const result = await search(withConstants(source, size));
+        expect(result.violation, `npm run model -- ${asArguments(file, size)}`).toBeNull();
+        expect(result.isLivenessSkipped).toBe(false);
+        for (const cover of result.reachedCovers) reached.add(cover);
       }
       expect(reached).toEqual(new Set(coversOf(source)));
     });

@@ -81,6 +81,7 @@ export const SIZES: Readonly<Record<string, Sizes>> = {
     small: [
       {}, // 350,000
       CHANGING_VOTERS, // 320,000
+      { ...CHANGING_VOTERS, LEASE_MAX: 2, DELAY_MAX: 0 }, // 91,000
     ],
     large: [
       { HOSTS: 3, RESTARTS: false }, // 1,700,000
