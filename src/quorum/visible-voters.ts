@@ -10,7 +10,7 @@
 // would assume that the few voters it sees are all of them.
 
 import type { Member, MemberList } from '../membership/index.ts';
-import { FENCED } from './operator/index.ts';
+import { FENCED } from './local-node.ts';
 
 /** The key under which a voter gossips the number of voters. */
 export const VOTER_COUNT_KEY = 'voter-count';
