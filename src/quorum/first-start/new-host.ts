@@ -40,6 +40,11 @@ export class NewHost {
   readonly #hostsByEntry = new Map<string, readonly (readonly Address[])[]>();
   /** For each seed address, the last answer to our requests to join there. */
   readonly #answers = new Map<Address, SeedAnswer>();
+  /**
+   * When we first heard each new host's process. A process never goes back to having no cluster, so
+   * one that is new now has been new ever since, even if we didn't hear it all the time.
+   */
+  readonly #firstHeardAt = new WeakMap<Member, MonotonicMs>();
   /** Since when we have been allowed to create a cluster. Null while we aren't. */
   #allowedSince: MonotonicMs | null = null;
   #createAt: MonotonicMs = NEVER;
@@ -106,6 +111,10 @@ export class NewHost {
 
   #verdict(now: MonotonicMs): NewHostVerdict {
     const list = this.#list;
+    const newHosts = this.otherNewHosts(now);
+    for (const member of newHosts) {
+      if (!this.#firstHeardAt.has(member)) this.#firstHeardAt.set(member, member.directSince);
+    }
     const newAtBySender = new Map(
       [...this.#answers.values()].map(({ sender, newAt }) => [keyOf(sender), newAt]),
     );
@@ -119,12 +128,12 @@ export class NewHost {
       hostsWithCluster: list.all.filter(
         (member) => !isNewHost(member) && list.isFresh(member, now),
       ),
-      newHosts: this.otherNewHosts(now).map(({ id, incarnation, info, directSince }) => ({
-        id,
-        incarnation,
-        info,
-        heardSince: directSince,
-        newAt: newAtBySender.get(keyOf(incarnation)) ?? LONG_AGO,
+      newHosts: newHosts.map((member) => ({
+        id: member.id,
+        incarnation: member.incarnation,
+        info: member.info,
+        heardSince: this.#firstHeardAt.get(member)!,
+        newAt: newAtBySender.get(keyOf(member.incarnation)) ?? LONG_AGO,
       })),
     });
   }

@@ -32,7 +32,7 @@ export interface Host {
 
 /** Another host without a cluster. It was certainly new from `heardSince` until `newAt`. */
 interface NewPeer extends Host {
-  /** Since when we have heard this process. */
+  /** When we first heard this process. */
   readonly heardSince: number;
   /** When we sent the last request to which it answered that it has no cluster, or LONG_AGO. */
   readonly newAt: number;
