@@ -4,7 +4,14 @@
 import { spawnSync } from 'node:child_process';
 import { runProgram, UsageError } from '../support/flags.ts';
 import { search } from './rumur.ts';
-import { type Constants, constantsOf, MODEL_FILES, readModel, withConstants } from './source.ts';
+import {
+  type Constants,
+  constantsOf,
+  MODEL_FILES,
+  readModel,
+  switchesOf,
+  withConstants,
+} from './source.ts';
 
 const HELP = `
 npm run model -- MODEL [CONSTANT=VALUE …]
@@ -53,6 +60,9 @@ function editedModel(file: string, settings: readonly string[]): string {
       }
       if (!constantsOf(source).includes(name)) {
         throw new UsageError(`${file} has no ${name}, only ${constantsOf(source).join(', ')}`);
+      }
+      if (switchesOf(source).includes(name) && /^\d/.test(value)) {
+        throw new UsageError(`${name} is a switch: write ${name}=true`);
       }
       return [name, JSON.parse(value)];
     }),

@@ -123,12 +123,17 @@ test("a process has no session once a snapshot shows the end of its successor's"
   expect(behind.node.member('n4', behind.nowMs())?.state).toBe('stopped');
 });
 
-test('a voter that only skips changes of locks does not delay a failover', () => {
-  const { cluster, leader, others } = atRest(3);
+test.each(['locks', 'locks and one vote'])('skipping %s does not delay a failover', (what) => {
+  const { cluster, leader, others } = atRest(what === 'locks' ? 3 : 5, {}, 30_000);
   const [, behind] = others;
+  if (what !== 'locks') {
+    leader.command({ kind: 'voters', remove: others[3]!.node.name });
+    cluster.pass(10_000);
+  }
   cluster.isTcpAllowed = false;
   cluster.shouldDrop = ({ to, messages }) =>
     to === behind && messages.some(({ kind }) => kind === 'deltas');
+  if (what !== 'locks') leader.command({ kind: 'voters', remove: others[2]!.node.name });
   decideManyVersions(cluster, leader);
   const newestVersion = versionOf(leader);
   const crashedAtMs = cluster.scheduler.nowMs;
