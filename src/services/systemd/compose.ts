@@ -15,9 +15,9 @@
 // Compose calls the entries of its file *services*. We call them *containers*, because a service is
 // something else in quorate.
 
-import { execFile } from 'node:child_process';
 import { hostname } from 'node:os';
 import type { Refusal } from '../../base/pure/refusal.ts';
+import { runProgram } from '../../base/run-program.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
 
 /**
@@ -155,28 +155,20 @@ function daemonProblem({ Name, CgroupDriver, SecurityOptions, ServerErrors }: Do
   return `Docker uses the cgroup driver ${CgroupDriver}, ${risk}: set native.cgroupdriver=systemd in /etc/docker/daemon.json`;
 }
 
-function runForJson<T>(command: readonly string[]): Promise<T> {
-  return new Promise((resolve, reject) => {
-    execFile(
-      command[0]!,
-      command.slice(1),
-      { timeout: 60_000, maxBuffer: 64 * 2 ** 20 },
-      (error, stdout, stderr) => {
-        const fail = (reason: string): void =>
-          reject(
-            new Failure(
-              EXIT.config,
-              `cannot check the containers, because '${command.join(' ')}' failed:\n${reason}`,
-              HINT,
-            ),
-          );
-        if (error !== null) return fail(stderr.trim() || error.message);
-        try {
-          resolve(JSON.parse(stdout) as T);
-        } catch {
-          fail("it didn't print JSON. quorate needs Docker Compose 2 or later");
-        }
-      },
+async function runForJson<T>(command: readonly string[]): Promise<T> {
+  const failure = (reason: string): Failure =>
+    new Failure(
+      EXIT.config,
+      `cannot check the containers, because '${command.join(' ')}' failed:\n${reason}`,
+      HINT,
     );
+  const { problem, output } = await runProgram(command[0]!, command.slice(1), {
+    timeoutMs: 60_000,
   });
+  if (problem !== null) throw failure(problem);
+  try {
+    return JSON.parse(output) as T;
+  } catch {
+    throw failure("it didn't print JSON. quorate needs Docker Compose 2 or later");
+  }
 }

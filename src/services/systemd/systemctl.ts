@@ -2,8 +2,8 @@
 // loop. This process keeps extending each running service's deadline, and a service is killed if
 // its deadline passes (lease-unit.ts).
 
-import { execFile } from 'node:child_process';
 import type { Refusal } from '../../base/pure/refusal.ts';
+import { runProgram } from '../../base/run-program.ts';
 import { SERVICE_LIMITS } from '../service-types.ts';
 
 /** How long we wait for a program by default. systemd may be busy, or even stopped. */
@@ -31,12 +31,9 @@ export interface UnitState {
  * Runs systemctl. Returns null on success, or else an error message. A `timeoutMs` of 0 means no
  * timeout.
  */
-export function systemctl(args: readonly string[], timeoutMs = TIMEOUT_MS): Promise<Refusal> {
-  return new Promise((resolve) => {
-    execFile('systemctl', args, { timeout: timeoutMs }, (error, _, stderr) => {
-      resolve(error === null ? null : stderr.trim().split('\n')[0] || error.message);
-    });
-  });
+export async function systemctl(args: readonly string[], timeoutMs = TIMEOUT_MS): Promise<Refusal> {
+  const { problem } = await runProgram('systemctl', args, { timeoutMs });
+  return problem === null ? null : problem.split('\n')[0]!;
 }
 
 /** Escapes hyphens, which systemd reads as path separators in slice and instance names. */
@@ -137,16 +134,7 @@ export async function outputOfRun(invocationId: string, count: number): Promise<
 }
 
 /** Runs a program and returns its standard output, or null if it fails or takes too long. */
-export function outputOf(program: string, args: readonly string[]): Promise<string | null> {
-  return new Promise((resolve) => {
-    // `execFile`'s own timeout would wait for the exit, and a program on a hung disk never exits.
-    const timer = setTimeout(() => {
-      child.kill('SIGKILL');
-      resolve(null);
-    }, TIMEOUT_MS);
-    const child = execFile(program, args, (error, stdout) => {
-      clearTimeout(timer);
-      resolve(error === null ? stdout : null);
-    });
-  });
+export async function outputOf(program: string, args: readonly string[]): Promise<string | null> {
+  const { problem, output } = await runProgram(program, args, { timeoutMs: TIMEOUT_MS });
+  return problem === null ? output : null;
 }

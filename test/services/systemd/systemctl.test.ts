@@ -3,7 +3,7 @@
 import { type ChildProcess, execFile } from 'node:child_process';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { timeSpanMs } from '../../../src/services/systemd/queued-start.ts';
-import { outputOfRun } from '../../../src/services/systemd/systemctl.ts';
+import { outputOfRun, systemctl } from '../../../src/services/systemd/systemctl.ts';
 import { whyNotService } from '../../../src/services/systemd/unit-check.ts';
 
 vi.mock('node:child_process', () => ({ execFile: vi.fn() }));
@@ -17,9 +17,29 @@ test('a journalctl that survives SIGKILL is given up on', async () => {
 
   const onLines = vi.fn();
   outputOfRun('an-invocation', 3).then(onLines);
-  await vi.advanceTimersByTimeAsync(10_000);
+  await vi.advanceTimersByTimeAsync(11_000);
   expect(onLines).toHaveBeenCalledWith([]);
   expect(kill).toHaveBeenCalledWith('SIGKILL');
+});
+
+// A service used to keep its lock for good, and never start.
+test('a systemctl that survives SIGKILL is given up on, and the message says why', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  vi.mocked(execFile).mockReturnValue({ kill: vi.fn() } as unknown as ChildProcess);
+
+  const onResult = vi.fn();
+  systemctl(['start', 'quorate-web.slice']).then(onResult);
+  await vi.advanceTimersByTimeAsync(11_000);
+  expect(onResult).toHaveBeenCalledWith('systemctl did not finish within 10 s');
+});
+
+// The exception used to end the supervisor, which renews the leases of all services.
+test('a lack of memory for systemctl is an ordinary failure', async () => {
+  vi.mocked(execFile).mockImplementationOnce(() => {
+    throw new Error('spawn ENOMEM');
+  });
+  expect(await systemctl(['reset-failed', 'web.service'])).toBe('spawn ENOMEM');
 });
 
 test.each([
