@@ -100,11 +100,12 @@ export interface HostFeatures {
   readonly kernelFence: KernelFence;
 }
 
-export function findHostFeatures(): HostFeatures {
+/** `onFenceOutage` is called with a message if the kernel fence breaks (`KernelFence.outage`). */
+export function findHostFeatures(onFenceOutage?: (message: string) => void): HostFeatures {
   return {
     deathSignalTool: findDeathSignalTool(),
     parentCgroup: findParentCgroup(),
-    kernelFence: new KernelFence(),
+    kernelFence: new KernelFence(onFenceOutage),
   };
 }
 

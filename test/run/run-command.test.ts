@@ -17,6 +17,7 @@ import { findHostFeatures } from '../../src/run/child-group.ts';
 import { serve } from '../support/fakes/api-server.ts';
 import { run } from '../support/fakes/cli.ts';
 import { fakeAgent } from '../support/fakes/fake-agent.ts';
+import { fakePrograms } from '../support/fakes/fake-programs.ts';
 import type { FakeLease } from '../support/fakes/fake-view.ts';
 import { heldLease, leasedView } from '../support/fakes/fake-view.ts';
 import {
@@ -513,6 +514,16 @@ test.each([
   fence();
   expect((await ran).code).toBe(124);
   expect(processesWith(mark)).toEqual([]);
+});
+
+test("if the kernel fence's loader hangs, the command starts, and run says so", {
+  tags: ['cgroups', 'slow'],
+}, async () => {
+  const { path } = await agentWith();
+  fakePrograms({ perl: 'while read -r _; do :; done' });
+  const { code, err } = await runAt(path, ['--quorate', '--', 'sh', '-c', 'exit 7']);
+  expect(code).toBe(7);
+  expect(err).toContain('the packet filter that enforces the lease is not working');
 });
 
 test('the command gets environment variables with dots in their names', async () => {
