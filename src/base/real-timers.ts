@@ -5,3 +5,13 @@
 import timers from 'node:timers';
 
 export const { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } = timers;
+
+/** Waits for `promise`, but no longer than `ms`. */
+export async function waitAtMost(ms: number, promise: Promise<unknown>): Promise<void> {
+  let timer: NodeJS.Timeout | undefined;
+  const timeout = new Promise((resolve) => {
+    timer = setTimeout(resolve, ms);
+  });
+  await Promise.race([promise, timeout]);
+  clearTimeout(timer);
+}

@@ -9,7 +9,7 @@
 
 import { setMaxListeners } from 'node:events';
 import { GRACE_MS } from '../../api-types.ts';
-import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
+import { clearTimeout, setTimeout, waitAtMost } from '../../base/real-timers.ts';
 import { describeWait } from '../../base/running-work.ts';
 import { anySignal } from '../../client/any-signal.ts';
 import { undisturbedMsOf } from '../../run/lease-holder.ts';
@@ -181,13 +181,4 @@ export class Closing {
 
 function untilAborted(signal: AbortSignal): Promise<unknown> {
   return new Promise((resolve) => signal.addEventListener('abort', resolve));
-}
-
-async function waitAtMost(ms: number, promise: Promise<unknown>): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise((resolve) => {
-    timer = setTimeout(resolve, ms);
-  });
-  await Promise.race([promise, timeout]);
-  clearTimeout(timer);
 }
