@@ -3,7 +3,6 @@
 
 import type { LockJson } from '../api-types.ts';
 import type { Refusal } from '../base/pure/refusal.ts';
-import { conflictKeysOf } from './address/parse-address.ts';
 import type { ServiceFile } from './service-file.ts';
 
 /** What a scan has found out about one file. */
@@ -80,7 +79,7 @@ function namesByResource(scanned: readonly ScannedFile[]): ReadonlyMap<string, r
 /** Returns the file's unit and addresses, which no other service may use. */
 function exclusiveResources(file: ServiceFile | null): readonly string[] {
   if (file === null) return [];
-  const ips = new Set(conflictKeysOf(file.addresses));
+  const ips = new Set(file.addresses.map(({ ip }) => ip));
   return file.unit === null ? [...ips] : [file.unit, ...ips];
 }
 
