@@ -7,6 +7,7 @@ import { expect, test } from 'vitest';
 import { TAG_TTL_MS } from '../../src/api-types.ts';
 import { nameOfReportLock } from '../../src/library/locks/lock-source.ts';
 import { TAG_LIMITS } from '../../src/membership/values/tags.ts';
+import { ALERT_HOOKS_MAX } from '../../src/monitor/hooks/hook-settings.ts';
 import { NAMESPACES } from '../../src/quorum/cluster-state-types.ts';
 import { LIMITS } from '../../src/quorum/message.ts';
 import { SERVICE_LIMITS } from '../../src/services/service-types.ts';
@@ -47,6 +48,7 @@ test('the table of capacities agrees with the source', () => {
       tagBudget('TOKENS_MAX'),
       tagBudget('TOKENS_MAX') - tagBudget('TOKENS_RESERVED_FOR_ADMINS'),
     ],
+    'Alert hooks per host': [ALERT_HOOKS_MAX],
     'Hosts on the status screen': [constant('monitor/commands/status/screen.ts', 'HOSTS_MAX')],
     "Items in an agent's metrics": [
       'SUSPECTS_MAX',

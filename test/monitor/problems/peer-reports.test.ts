@@ -2,7 +2,9 @@
 // and invalid ones must be dropped.
 
 import { expect, test } from 'vitest';
+import { FAILING_TAG_PREFIX } from '../../../src/agent/tags/host-tags.ts';
 import { shortHash } from '../../../src/monitor/hooks/alert-content.ts';
+import { ALERT_HOOKS_MAX } from '../../../src/monitor/hooks/hook-settings.ts';
 import { KEYS_MAX, Receipts } from '../../../src/monitor/hooks/receipts.ts';
 import { PeerReports } from '../../../src/monitor/problems/peer-reports.ts';
 import { TAG_LIMITS, tagKey } from '../../../src/quorum/index.ts';
@@ -103,7 +105,7 @@ test('the largest number of ordinary services fits, and the output of a failure 
   expect(JSON.stringify(seen())).not.toContain('SECRET');
 });
 
-test('with every share full, there is still room for all tags, and running services are kept', async () => {
+test('with every share full, there is still room for all tags and a stand-down, and running services are kept', async () => {
   const { services, writer, serviceWriter, reader, seen, set, receiptsOf } = twoHosts();
   const long = '€'.repeat(600);
   const nameOf = (i: number): string => String(i).padStart(64, 'x');
@@ -117,7 +119,7 @@ test('with every share full, there is still room for all tags, and running servi
     range(50).map((i) => ({ code: 'disk-full', subject: String(i), message: long, hint: long })),
   );
   const keys = range(KEYS_MAX).map((i) => shortHash(String(i)));
-  for (const hook of ['email', 'chat', 'pager']) {
+  for (const hook of keys.slice(0, ALERT_HOOKS_MAX)) {
     receiptsOf(hook).record({ sentAtMs: 0, isAllClear: false, open: keys, earlier: keys });
   }
   const tagBytes = TAG_LIMITS.totalBytesMax / TAG_LIMITS.countMax;
@@ -126,8 +128,15 @@ test('with every share full, there is still room for all tags, and running servi
     'x'.repeat(tagBytes - 3),
   ]);
 
+  const failingTags = range(TAG_LIMITS.countMax).map((i) => [FAILING_TAG_PREFIX + nameOf(i), '']);
+  set(Object.fromEntries([...tags, ...failingTags]));
+  // The shares above aren't full to the last byte, and there are a dozen small values that we leave
+  // out, such as `keys` and `pause/longest`. This is more than all of that together.
+  set({ others: 'x'.repeat(6 * 1024) });
+
+  const stoodDown = ['f'.repeat(32), ...range(8).map(() => 0xffffff)].join(' ');
   expect(() =>
-    set({ ...Object.fromEntries(tags), fenced: 'true', unstable: '', departed: 'stopped' }),
+    set({ 'stood-down': stoodDown, fenced: 'true', unstable: '', departed: 'stopped' }),
   ).not.toThrow();
   expect(seen().map(({ name }) => name)).toContain('web');
   expect(reader.problems()[0]).toMatchObject({ subject: '0' });
