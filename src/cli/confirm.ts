@@ -4,10 +4,10 @@ import { EXIT, Failure } from './failure.ts';
 import { escapeText, type Io } from './output.ts';
 
 /**
- * Asks a yes-or-no question, and returns whether the user said yes. If the input ends without an
- * answer, this throws a Failure that suggests running `command` with `--yes`.
+ * Asks a yes-or-no question, and throws a Failure unless the user says yes. If the input ends
+ * without an answer, the Failure suggests running `command` with `--yes`.
  */
-export async function askToConfirm(io: Io, question: string, command: string): Promise<boolean> {
+export async function askToConfirm(io: Io, question: string, command: string): Promise<void> {
   io.err.write(`${escapeText(question)} [y/N] `);
   const answer = await io.readLine();
   if (answer === null) {
@@ -17,7 +17,5 @@ export async function askToConfirm(io: Io, question: string, command: string): P
       `to skip the question: ${command} --yes`,
     );
   }
-  if (/^y(es)?$/i.test(answer.trim())) return true;
-  io.err.write('nothing was changed\n');
-  return false;
+  if (!/^y(es)?$/i.test(answer.trim())) throw new Failure(EXIT.failure, 'nothing was changed', '');
 }

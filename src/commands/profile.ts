@@ -46,7 +46,7 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
     if (mayChange && args.yes !== true) {
       io.err.write(describeChange(current, wanted));
       const question = `Change the whole cluster to ${wanted}?`;
-      if (!(await askToConfirm(io, question, `quorate profile ${wanted}`))) return EXIT.failure;
+      await askToConfirm(io, question, `quorate profile ${wanted}`);
     }
     await withAgent(args, io, (agent) =>
       agent.requestJson('POST', '/v1/profile', { profile: wanted }),
