@@ -324,6 +324,11 @@ describe('status NAME', () => {
     expect(out).toMatch(/\n→ n2, n3 were stopped: start the agents there\n$/);
   });
 
+  test('does not say that a leaving host has yet to join', async () => {
+    const { out } = await statusOf('n1', quorateStatusJson({ state: 'leaving' }));
+    expect(out).toMatch(/^n1 is leaving\n/);
+  });
+
   test('shows both if a host and a lock share the name', async () => {
     const { out } = await statusOf('n3');
     expect(out).toMatch(/^n3 failed \d+d ago/);
@@ -393,7 +398,7 @@ describe('for scripts, status', () => {
 });
 
 // `status -q db && start-db` used to succeed on every host.
-test.each(['-q db', 'db --leader', 'db --lock db', '--leader --lock db'])(
+test.each(['-q db', 'db --leader', 'db --lock db', '--leader --lock db', '--watch --leader'])(
   '`status %s` is refused, because it would ignore one of its tests',
   async (words) => {
     const { code, err } = await runWithAnswer(`status ${words}`, quorateStatusJson());
