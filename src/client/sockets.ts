@@ -1,7 +1,8 @@
 // Finds the agent's socket and connects to it, for the command line, `quorate run` and the library.
 //
 // An agent has up to three sockets: the admin socket with full access, one for holding locks, and a
-// read-only one. File permissions decide which of them a user may open.
+// read-only one. `findSocket` decides which agent is meant, and file permissions then decide which
+// of that agent's sockets a user may open. A *real* agent is one that runs without `--dev`.
 
 import { accessSync, closeSync, constants, existsSync, fstatSync, openSync } from 'node:fs';
 import { createConnection, type Socket } from 'node:net';
@@ -12,9 +13,12 @@ import { basename, dirname } from 'node:path';
  * owns such a directory, because any user could create it before the agent does, and then
  * impersonate the agent.
  */
-const DIRECTORY_IN_TMP = /^\/tmp\/quorate-(\d+)(?:\/quorate-locks)?$/;
+const DIRECTORY_IN_TMP = /^\/tmp\/quorate-(\d+)(?:-dev)?(?:\/quorate-locks)?$/;
 
-/** Returns the default socket paths, in the order that agents and clients try them. */
+/** The directory for a real agent's settings and key. Unlike /run, it survives a reboot. */
+const CONFIG_DIRECTORY = '/etc/quorate';
+
+/** Returns the default socket paths of a real agent, in order of preference. */
 export function defaultSockets(
   env: Readonly<Record<string, string | undefined>>,
   uid: number,
@@ -28,15 +32,43 @@ export function defaultSockets(
 }
 
 /**
- * Returns the path of the local agent's admin socket: `QUORATE_SOCKET`, or else the first default
- * path that exists and passes `isTrusted`. If none does, returns the first default path anyway.
+ * Returns the default socket path of a `--dev` agent. It has a directory of its own, so that it
+ * can't take the place of a real agent that is down, and leaves nothing that looks like one.
  */
-export function findSocket(env: Readonly<Record<string, string | undefined>>, uid: number): string {
+export function devSocket(uid: number): string {
+  return `/tmp/quorate-${uid}-dev/quorate.sock`;
+}
+
+/** The admin socket of the agent that a client should talk to. */
+export interface ChosenSocket {
+  readonly path: string;
+  readonly from: 'option' | 'QUORATE_SOCKET' | 'default';
+}
+
+/**
+ * Decides which agent is meant, for every command and for the library. That is the one at
+ * `socketOption`, or else at `QUORATE_SOCKET`, or else this host's real agent. We only choose a
+ * `--dev` agent if there is no sign of a real one.
+ *
+ * The choice never depends on whether an agent answers, and callers must not try another agent if
+ * this one is down or refuses them. Suppose that host B holds the lock `billing`, while the agent
+ * on host A restarts. A `--dev` agent on A knows nothing of B, and would grant `billing` again.
+ */
+export function findSocket(
+  socketOption: string | undefined,
+  env: Readonly<Record<string, string | undefined>>,
+  uid: number,
+): ChosenSocket {
+  if (socketOption !== undefined) return { path: socketOption, from: 'option' };
+  if (env.QUORATE_SOCKET) return { path: env.QUORATE_SOCKET, from: 'QUORATE_SOCKET' };
+
+  // We look for the directory, because an agent removes its socket when it stops, and because this
+  // user may not be allowed to look inside.
   const defaults = defaultSockets(env, uid);
-  return (
-    env.QUORATE_SOCKET ||
-    (defaults.find((path) => existsSync(path) && isTrusted(path)) ?? defaults[0]!)
-  );
+  const realPath = defaults.find((path) => existsSync(dirname(path)));
+  if (realPath !== undefined) return { path: realPath, from: 'default' };
+  const isDevMeant = !existsSync(CONFIG_DIRECTORY) && existsSync(devSocket(uid));
+  return { path: isDevMeant ? devSocket(uid) : defaults[0]!, from: 'default' };
 }
 
 /**
@@ -99,17 +131,6 @@ export function openSocket(path: string, timeoutMs?: number): Socket {
     return createConnection({ path: safePath, ...options });
   } finally {
     closeSync(directoryFd);
-  }
-}
-
-/** Whether the directory of `path` is trusted. We only check our directories in /tmp. */
-function isTrusted(path: string): boolean {
-  if (!DIRECTORY_IN_TMP.test(dirname(path))) return true;
-  try {
-    closeSync(openTrustedDirectory(dirname(path)));
-    return true;
-  } catch {
-    return false;
   }
 }
 

@@ -85,12 +85,12 @@ export async function handler(args: TagArgs): Promise<number> {
 
 /**
  * Returns the `withAgent` options for changing tags. `only` is the path of the socket to use, or
- * null to let `withAgent` search as usual. If this user can't open the admin socket, we use the
+ * null to let `withAgent` choose as usual. If this user can't open the admin socket, we use the
  * agent's less privileged socket for locks (client/sockets.ts). That socket accepts tags too,
  * provided that they have a TTL.
  */
 function permittedSocketOptions({ socket, io }: TagArgs): { readonly only: string | null } {
-  const adminPath = socket ?? findSocket(io.env, io.uid);
+  const adminPath = findSocket(socket, io.env, io.uid).path;
   const permittedPath = findPermittedSocket(adminPath, 'locks');
   return { only: permittedPath === adminPath ? null : permittedPath };
 }

@@ -6,12 +6,13 @@ import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { MembersJson, StatusJson } from '../../src/api-types.ts';
 import { freePort } from '../support/agents/fleet.ts';
 import { newLab } from '../support/agents/lab.ts';
 import { exampleOf, shellWords } from '../support/markdown.ts';
 import { Netlab } from '../support/netlab/index.ts';
+import { PrivateHost } from '../support/programs/private-host.ts';
 import { root } from '../support/root.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
@@ -69,7 +70,7 @@ test('three agents list each other, one fences itself, and two take turns with a
   const script = await pastedCommands(directory);
   const shell = spawn('bash', ['-O', 'expand_aliases', '-c', `${script}\nwait`], {
     cwd: root,
-    env: { ...process.env, TMPDIR: directory, QUORATE_SOCKET: join(directory, 'c.sock') },
+    env: { ...process.env, TMPDIR: directory },
     stdio: ['ignore', 'pipe', 'ignore'],
     detached: true,
   });
@@ -78,6 +79,36 @@ test('three agents list each other, one fences itself, and two take turns with a
   });
 
   const [output] = await Promise.all([text(shell.stdout), once(shell, 'close')]);
+  expectTrialOutput(output);
+});
+
+describe.for(['root', 'nobody'] as const)('on a host that has a real agent, %s', (user) => {
+  const options = { tags: ['mounts', 'other-users', 'ip', 'slow'] };
+
+  test('can paste the same commands', options, async () => {
+    const host = await PrivateHost.boot();
+    await host.startRealAgent();
+    const script = `exec 2>/dev/null\n${await pastedCommands('/tmp')}\nwait`;
+    expectTrialOutput((await host.run(user, script)).output);
+  });
+
+  test('can watch the failover of `npm start`', options, async () => {
+    const host = await PrivateHost.boot();
+    await host.startRealAgent();
+    // This is what `npm start` runs, once it has built the program.
+    const { child, output, ended } = host.start(
+      user,
+      'exec node .cache/playground/main.mjs </dev/null',
+    );
+    await vi.waitFor(() => expect(output()).toMatch(/web stopped on.*starts web/s), 90_000);
+    expect((await host.run(user, 'quorate members')).output).toMatch(/^real\t.*\n$/);
+    child.kill('SIGINT');
+    expect(await ended).toBe(0);
+  });
+});
+
+/** Checks what the commands of `pastedCommands` have printed on standard output. */
+function expectTrialOutput(output: string): void {
   const lines = output.trim().split('\n');
   expect(lines.slice(0, 6).map((line) => line.split('\t', 2).join(' '))).toEqual([
     'a alive',
@@ -93,7 +124,7 @@ test('three agents list each other, one fences itself, and two take turns with a
   expect(turns).toMatch(/^(a \d+\nb|b \d+\na) \d+$/);
   const [firstToken, secondToken] = turns.match(/\d+/g)!.map(Number);
   expect(secondToken).toBeGreaterThan(firstToken!);
-});
+}
 
 type Name = 'a' | 'b' | 'c';
 const NAMES = ['a', 'b', 'c'] as const;

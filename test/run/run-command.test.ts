@@ -404,15 +404,13 @@ describe('run', () => {
     });
     expect(code).toBe(124);
 
-    // Printed once, with the paths that were tried, and again at the end with the next step.
+    // Printed once, with the path that was tried, and again at the end with the next step.
     const start = 'to create or join a cluster: quorate up. To try it out: quorate agent --dev';
-    expect(err.split('\n').slice(0, 4)).toEqual([
+    expect(err.split('\n').slice(0, 2)).toEqual([
       'quorate: waiting: no agent can be reached',
-      'tried in this order:',
       '  /nowhere/q.sock  no such file (from QUORATE_SOCKET)',
-      expect.stringMatching(/^ {2}not tried/),
     ]);
-    expect(err.split('\n').slice(4)).toEqual([
+    expect(err.split('\n').slice(2)).toEqual([
       `  → ${start}`,
       'quorate: run: timed out waiting for --quorate: no agent can be reached',
       `  → ${start}`,

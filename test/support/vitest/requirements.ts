@@ -2,7 +2,7 @@
 // If one isn't met, Vitest skips the test, and the summary of `npm test` says why.
 
 import { spawnSync } from 'node:child_process';
-import { accessSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import type { TestTagDefinition } from 'vitest/config';
 import { withoutSessions } from '../../../src/services/systemd/login-sessions.ts';
@@ -40,8 +40,8 @@ export function requirementTags(): TestTagDefinition[] {
     ),
     defineTag(
       'no-agent',
-      'a machine without a running agent',
-      isAbsent('/run/quorate/quorate.sock'),
+      'a machine without /run/quorate and /etc/quorate',
+      !existsSync('/run/quorate') && !existsSync('/etc/quorate'),
     ),
     defineTag('other-users', 'root and setpriv', isRoot && succeeds('setpriv --reuid=nobody true')),
     defineTag('pam-systemd', 'pam_systemd', withoutSessions() !== ''),
@@ -84,20 +84,6 @@ const CGROUP_TRIAL_SCRIPT =
  */
 function defineTag(name: string, needs: string, isMet: boolean): TestTagDefinition {
   return { name, description: needs, ...(!isMet && { skip: true }) };
-}
-
-/**
- * Returns true if `path` is known not to exist, and false on a permission error. The `no-agent`
- * tests expect to find the agent's socket missing. If we aren't allowed to look for the socket,
- * they would fail with a permission error instead.
- */
-function isAbsent(path: string): boolean {
-  try {
-    accessSync(path);
-    return false;
-  } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'ENOENT';
-  }
 }
 
 function succeeds(script: string): boolean {
