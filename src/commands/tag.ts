@@ -5,7 +5,7 @@ import type { Argv } from 'yargs';
 import { TAG_TTL_MS, type TagJson } from '../api-types.ts';
 import { shortDuration } from '../base/time.ts';
 import { EXIT, Failure } from '../cli/failure.ts';
-import { withAgent } from '../cli/find-agent.ts';
+import { LOCAL_TIMEOUT_MS, withAgent } from '../cli/find-agent.ts';
 import { formatTable } from '../cli/layout.ts';
 import { durationOf, unwrapOption } from '../cli/option-values.ts';
 import { jsonLine } from '../cli/output.ts';
@@ -71,12 +71,10 @@ export async function handler(args: TagArgs): Promise<number> {
   } else if (tags.length > 0) {
     const values = Object.fromEntries(tags.map(({ name, value }) => [name, value]));
     const body = { tags: values, ttlMs: ttlMs === null ? undefined : Math.round(ttlMs) };
-    await withAgent(
-      args,
-      io,
-      (agent) => agent.requestJson('POST', '/v1/tags', body),
-      permittedSocketOptions(args),
-    );
+    await withAgent(args, io, (agent) => agent.requestJson('POST', '/v1/tags', body), {
+      ...permittedSocketOptions(args),
+      timeoutMs: LOCAL_TIMEOUT_MS,
+    });
   } else {
     await printTags(args);
   }

@@ -12,7 +12,7 @@
 import { assertNever } from '../../base/pure/assert.ts';
 import type { Address, NodeId } from '../../base/pure/ids.ts';
 import { asMonotonic, type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
-import { isLongerProfile, type Timings } from '../../base/pure/timings.ts';
+import { changeTimeoutMs, isLongerProfile, type Timings } from '../../base/pure/timings.ts';
 import type { Membership, ValueChanges } from '../../membership/index.ts';
 import { withEntry } from '../cluster-state/index.ts';
 import {
@@ -68,12 +68,6 @@ const UNCONFIRMED = refused(
   'not-confirmed',
   'no majority of the voters has confirmed this, but it may still happen',
 );
-
-/**
- * The timeout for a change to the cluster state, in units of `baseIntervalMs`. The voters remember
- * a request for the same length of time (`REQUEST_TTL_INTERVALS`).
- */
-const CHANGE_TIMEOUT_INTERVALS = 60;
 
 interface PendingCommand {
   readonly ticket: number;
@@ -150,12 +144,7 @@ export class CommandHandler {
       }
       return this.#self.state.isQuorate ? null : UNCONFIRMED;
     };
-    return this.#answerLater(
-      ticket,
-      result,
-      now + CHANGE_TIMEOUT_INTERVALS * timings.baseIntervalMs,
-      UNCONFIRMED,
-    );
+    return this.#answerLater(ticket, result, now + changeTimeoutMs(timings), UNCONFIRMED);
   }
 
   /** Queues a command until `result` returns an answer, or until it times out. */
@@ -429,12 +418,7 @@ export class CommandHandler {
       }
       return this.#self.state.isQuorate ? null : UNCONFIRMED;
     };
-    return this.#answerLater(
-      ticket,
-      result,
-      now + CHANGE_TIMEOUT_INTERVALS * timings.baseIntervalMs,
-      UNCONFIRMED,
-    );
+    return this.#answerLater(ticket, result, now + changeTimeoutMs(timings), UNCONFIRMED);
   }
 
   /** Sets the failover delay, permanently or for `forMs` (R13). */
@@ -647,7 +631,7 @@ function failoverDelayRefusal(
     changesVoters ? reconfigDelayLeftMs : 0,
     silent.find(({ name }) => name === hostToForget?.name)?.endsInMs ?? 0,
   );
-  if (waitLeftMs < CHANGE_TIMEOUT_INTERVALS * components.timings.baseIntervalMs) return null;
+  if (waitLeftMs < changeTimeoutMs(components.timings)) return null;
   const what =
     hostToForget === undefined
       ? 'its voters can only change'
