@@ -5,7 +5,7 @@ import type { Argv } from 'yargs';
 import { TAG_TTL_MS, type TagJson } from '../api-types.ts';
 import { shortDuration } from '../base/time.ts';
 import { EXIT, Failure } from '../cli/failure.ts';
-import { withAgent } from '../cli/find-agent.ts';
+import { LOCAL_TIMEOUT_MS, withAgent } from '../cli/find-agent.ts';
 import { formatTable } from '../cli/layout.ts';
 import { durationOf, unwrapOption } from '../cli/option-values.ts';
 import { jsonLine } from '../cli/output.ts';
@@ -71,12 +71,10 @@ export async function handler(args: TagArgs): Promise<number> {
   } else if (tags.length > 0) {
     const values = Object.fromEntries(tags.map(({ name, value }) => [name, value]));
     const body = { tags: values, ttlMs: ttlMs === null ? undefined : Math.round(ttlMs) };
-    await withAgent(
-      args,
-      io,
-      (agent) => agent.requestJson('POST', '/v1/tags', body),
-      permittedSocketOptions(args),
-    );
+    await withAgent(args, io, (agent) => agent.requestJson('POST', '/v1/tags', body), {
+      ...permittedSocketOptions(args),
+      timeoutMs: LOCAL_TIMEOUT_MS,
+    });
   } else {
     await printTags(args);
   }
@@ -85,12 +83,12 @@ export async function handler(args: TagArgs): Promise<number> {
 
 /**
  * Returns the `withAgent` options for changing tags. `only` is the path of the socket to use, or
- * null to let `withAgent` search as usual. If this user can't open the admin socket, we use the
+ * null to let `withAgent` choose as usual. If this user can't open the admin socket, we use the
  * agent's less privileged socket for locks (client/sockets.ts). That socket accepts tags too,
  * provided that they have a TTL.
  */
 function permittedSocketOptions({ socket, io }: TagArgs): { readonly only: string | null } {
-  const adminPath = socket ?? findSocket(io.env, io.uid);
+  const adminPath = findSocket(socket, io.env, io.uid).path;
   const permittedPath = findPermittedSocket(adminPath, 'locks');
   return { only: permittedPath === adminPath ? null : permittedPath };
 }
