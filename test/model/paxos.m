@@ -220,7 +220,7 @@ ruleset h: Host do alias me: host[h]; memory: host[h].memory; state: chain[host[
       if PROMISES_BEFORE_DISK then sendAnswer(h); end;
     end;
 
-    -- `Acceptor.accept`. A lone voter needn't wait for T_reconfig (`reconfigDelayLeftMs`).
+    -- `Acceptor.accept`. A lone voter may safely skip T_reconfig (`reconfigDelayLeftMs`).
     rule "a voter accepts"
       state.voters[h] & memory.newest = me.adopted & me.adopted < VERSIONS
       & (b >= memory.promised | ACCEPTS_BELOW_PROMISE) & b != memory.accepted
