@@ -209,7 +209,7 @@ export class Hosts {
   /** Returns the host's first event of this type after `sinceMs`, a time from `sharedNowMs`. */
   firstEvent({ name }: Host, sinceMs: number, type: EventTypeJson): ReportedEvent | undefined {
     return this.events.find(
-      ({ host, event, latestMs }) => host === name && latestMs > sinceMs && event.type === type,
+      ({ host, event, earliestMs }) => host === name && earliestMs > sinceMs && event.type === type,
     );
   }
 
