@@ -8,7 +8,9 @@
 // - `mutants`: each mutant is caught by its checker, unless it's meant to be harmless.
 // - `graphs`: whichever links between four voters work, a connected majority is quorate (L1).
 // - `stories`: no explored schedule violates an invariant, and exploring catches selected mutants.
-// - `seeds`: a selection of randomized scenes passes with many seeds.
+// - `seeds`: a selection of randomized scenes passes with many seeds, and few of them skip a check.
+//
+// Every run of a scene also fails if it ends before a check that the scene has planned (run.ts).
 
 import { describeExploration, STORIES, STORY_MUTANTS } from './explore/index.ts';
 import { MUTANTS } from './mutants.ts';
@@ -46,6 +48,12 @@ const SCHEDULES_PER_STORY = 400;
  * twice, so that the result doesn't depend on luck.
  */
 const SCHEDULES_PER_MUTANT = 5000;
+
+/**
+ * How many runs beyond a quarter may excuse a check. Of the six seeds that `.ci/run` plays, four
+ * then have to do so. If one seed in twenty does, that happens by chance once in 10,000 tries.
+ */
+const EXCUSED_RUNS_MARGIN = 2;
 
 /**
  * The scenes that are too long for `npm test`, since they simulate a day or more. The overrides
@@ -209,14 +217,27 @@ async function playSeedsOf(
   recordResult: RecordResult,
 ): Promise<void> {
   const settings = { seed, scene, nodes: null, untilMs: null };
-  const { runs, virtualMs, faultCount, problem } = await workers.playSeeds(
+  const { runs, virtualMs, faultCount, excusedRuns, problem } = await workers.playSeeds(
     settings,
     runsMax,
     Date.now() + seconds * 1000,
   );
   const statistics = `${(virtualMs / 3_600_000).toFixed(1)} virtual hours, ${(faultCount / Math.max(1, runs)).toFixed(1)} faults a seed`;
-  recordResult(problem.length === 0 && runs > 0, [
+  const problems = [...problem, ...describeRareChecks(runs, excusedRuns)];
+  recordResult(problems.length === 0 && runs > 0, [
     `${runs} seeds of ${scene} from --seed=${seed} on, ${statistics}`,
-    ...problem,
+    ...problems,
   ]);
+}
+
+/**
+ * Returns a line that says that too many runs have excused a check, or [] if few have. We tolerate
+ * a quarter of the runs, plus a margin for chance that matters if there are only a few seeds.
+ */
+export function describeRareChecks(runs: number, excusedRuns: number): string[] {
+  if (excusedRuns <= runs / 4 + EXCUSED_RUNS_MARGIN) return [];
+  return [
+    `${excusedRuns} of them skipped a check, as when most voters have lost their disks: ` +
+      'make the faults of this scene milder',
+  ];
 }

@@ -18,6 +18,8 @@ export interface SeedTotals {
   /** The total simulated time. */
   readonly virtualMs: number;
   readonly faultCount: number;
+  /** How many of the runs excused a check (checkers/planned-checks.ts). */
+  readonly excusedRuns: number;
   /** Lines that describe the first violation and how to replay it. Empty if there was none. */
   readonly problem: readonly string[];
 }
@@ -63,7 +65,7 @@ export class WorkerPool {
     deadlineMs = Number.POSITIVE_INFINITY,
   ): Promise<SeedTotals> {
     let startedCount = 0;
-    let totals: SeedTotals = { runs: 0, virtualMs: 0, faultCount: 0, problem: [] };
+    let totals: SeedTotals = { runs: 0, virtualMs: 0, faultCount: 0, excusedRuns: 0, problem: [] };
     const playUntilDone = async (): Promise<void> => {
       while (startedCount < runs && Date.now() < deadlineMs && totals.problem.length === 0) {
         const seed = settings.seed + startedCount;
@@ -94,6 +96,7 @@ function playSeed(settings: RunSettings): SeedTotals {
     runs: 1,
     virtualMs: report.untilMs,
     faultCount: report.faults.length,
+    excusedRuns: report.excusedChecks.length > 0 ? 1 : 0,
     problem: describeViolation(report),
   };
 }
@@ -103,6 +106,7 @@ function addTotals(a: SeedTotals, b: SeedTotals): SeedTotals {
     runs: a.runs + b.runs,
     virtualMs: a.virtualMs + b.virtualMs,
     faultCount: a.faultCount + b.faultCount,
+    excusedRuns: a.excusedRuns + b.excusedRuns,
     problem: a.problem.length > 0 ? a.problem : b.problem,
   };
 }

@@ -11,6 +11,7 @@ import type { MemberRow } from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
+import type { PlannedCheck } from './planned-checks.ts';
 
 /** A period without faults. The cluster has `withinMs`, counted from `fromMs`, to settle. */
 export interface CalmSpell {
@@ -19,18 +20,28 @@ export interface CalmSpell {
   readonly untilMs: number;
 }
 
+export function describeDeadline({ fromMs, withinMs, untilMs }: CalmSpell): string {
+  const deadlineMs = fromMs + withinMs;
+  return `by ${deadlineMs.toFixed(0)} ms, in a calm spell that ends at ${untilMs.toFixed(0)} ms`;
+}
+
 export class Convergence implements Checker {
   readonly rule = 'convergence';
   readonly #world: World;
   /** The announced spells. `convergedMs` is when all lists were first right, or null until then. */
-  readonly #spells: { readonly spell: CalmSpell; convergedMs: number | null }[] = [];
+  readonly #spells: {
+    readonly spell: CalmSpell;
+    readonly check: PlannedCheck;
+    convergedMs: number | null;
+  }[] = [];
 
   constructor(world: World) {
     this.#world = world;
   }
 
   add(spell: CalmSpell): void {
-    this.#spells.push({ spell, convergedMs: null });
+    const check = this.#world.plannedChecks.add(`convergence ${describeDeadline(spell)}`);
+    this.#spells.push({ spell, check, convergedMs: null });
   }
 
   polled(): string | null {
@@ -39,6 +50,7 @@ export class Convergence implements Checker {
       const { spell } = progress;
       if (nowMs < spell.fromMs || nowMs > spell.untilMs) continue;
       const isOverdue = nowMs >= spell.fromMs + spell.withinMs;
+      if (isOverdue) progress.check.outcome = 'made';
       if (progress.convergedMs !== null && !isOverdue) continue;
       const difference = this.#findDifference(progress.convergedMs === null);
       if (difference === null) progress.convergedMs ??= nowMs;

@@ -145,7 +145,7 @@ function switchToWan(sim: Simulation, hosts: readonly number[]): void {
       profile: 'wan',
     });
   }
-  sim.extraMs = PROFILES.wan.failMs;
+  sim.extendTo(sim.untilMs + PROFILES.wan.failMs);
 }
 
 /**
@@ -163,7 +163,7 @@ function expectOutcome(sim: Simulation, livingHosts: readonly number[], variant:
       variant === 'both-young' || variant === 'one-young' ? olderId : originalIds[index];
     const shouldWork = expectedId === olderId || variant === 'other-name';
     sim.expectTrue(
-      sim.untilMs + sim.extraMs - 1,
+      sim.endMs - 1,
       `${variant}: ${nameOf(index)} ${shouldWork ? 'works' : 'stands down'} in ${expectedId}`,
       () => clusterOf(index) === expectedId && sim.host(index).isQuorate === shouldWork,
     );

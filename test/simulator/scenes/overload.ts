@@ -16,6 +16,10 @@ const RECOVERY_TIMEOUT_MS = 15_000;
  * L6 only promises a recovery if the share is at most a third.
  */
 const FAULT_FREE_CPU_SHARE = { min: 0.1, max: 1 / 3 };
+/** We take the top quarter of that range to be what L6 calls "close to that third". */
+const HIGH_CPU_SHARE = 0.275;
+/** L6 allows twice as long if at least this many hosts join at once, which needs `--nodes`. */
+const LARGE_JOIN_HOSTS = 60;
 /** About how many small datagrams fit into a socket's receive buffer (../world/event-loop.ts). */
 const FULL_SOCKET_DATAGRAMS = 380;
 
@@ -48,9 +52,8 @@ export const overload: Scene = {
 
     // Each second, a voter exchanges two datagrams with every host, and two more with every voter.
     const calmDatagramsPerS = 2 * (nodes + voterCount);
-    const datagramMs =
-      (1000 * random.between(FAULT_FREE_CPU_SHARE.min, FAULT_FREE_CPU_SHARE.max)) /
-      calmDatagramsPerS;
+    const cpuShare = random.between(FAULT_FREE_CPU_SHARE.min, FAULT_FREE_CPU_SHARE.max);
+    const datagramMs = (1000 * cpuShare) / calmDatagramsPerS;
     const slowHosts = range(0, random.chance(0.7) ? nodes : voterCount);
     sim.injectFault(SLOW_FROM_MS, Number.POSITIVE_INFINITY, {
       kind: 'slow',
@@ -58,18 +61,24 @@ export const overload: Scene = {
       datagramMs,
     });
 
+    let doMostRestartAtOnce = false;
     for (let faultsLeft = 1 + random.below(2); faultsLeft > 0; faultsLeft--) {
       const startMs = random.between(FAULTS_FROM_MS, HEALED_AT_MS - 500);
       const endMs = faultsLeft === 1 ? HEALED_AT_MS : random.between(startMs, HEALED_AT_MS);
-      for (const action of drawMassFault(sim, initialCount)) {
-        sim.injectFault(startMs, endMs, action);
-      }
+      const actions = drawMassFault(sim, initialCount);
+      for (const action of actions) sim.injectFault(startMs, endMs, action);
+      const restartCount = actions.filter(({ kind }) => kind === 'power-loss').length;
+      doMostRestartAtOnce ||= restartCount > initialCount / 2;
     }
     // Allow extra time for a voter to read and answer the backlog in its socket. Until then, it
     // only sees old packets.
     const backlogMs = (2 * FULL_SOCKET_DATAGRAMS * datagramMs) / (1 - FAULT_FREE_CPU_SHARE.max);
-    sim.extraMs = backlogMs;
-    sim.expectFullRecovery(HEALED_AT_MS, RECOVERY_TIMEOUT_MS + backlogMs, sim.untilMs + backlogMs);
+    const mayTakeTwiceAsLong =
+      nodes - initialCount >= LARGE_JOIN_HOSTS ||
+      (doMostRestartAtOnce && cpuShare >= HIGH_CPU_SHARE);
+    const withinMs = (mayTakeTwiceAsLong ? 2 : 1) * (RECOVERY_TIMEOUT_MS + backlogMs);
+    sim.extendTo(sim.untilMs + withinMs - RECOVERY_TIMEOUT_MS);
+    sim.expectFullRecovery(HEALED_AT_MS, withinMs, sim.endMs);
   },
 };
 

@@ -7,7 +7,7 @@ import type { Scene } from './scene.ts';
 import { nameOf, range } from './simulation.ts';
 
 const FAULTS_FROM_MS = 2000;
-/** The length of the final period without faults, in which the member lists must converge. */
+/** The faults end this long before `untilMs`. The member lists get a little longer to converge. */
 const CALM_MS = 16_000;
 const RECOVERY_TIMEOUT_MS = 14_000;
 
@@ -37,7 +37,9 @@ export const randomFaults: Scene = {
       sim.at(random.unit() * 500, () => sim.host(index).start());
     }
     sim.injectRandomFaults(FAULTS_FROM_MS, healedMs);
-    sim.expectConvergence(healedMs);
-    sim.expectRecovery(healedMs, RECOVERY_TIMEOUT_MS);
+    sim.extendTo(healedMs + sim.convergenceMs + 1000);
+    const { endMs } = sim;
+    sim.expectConvergence(healedMs, endMs);
+    sim.expectRecovery(healedMs, RECOVERY_TIMEOUT_MS, endMs);
   },
 };

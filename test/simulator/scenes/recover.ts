@@ -82,7 +82,7 @@ export const recoverAhead: Scene = {
     sim.at(10_000, () => {
       const proposer = sim.leader;
       const survivors = range(0, 3).filter((index) => index !== proposer);
-      if (survivors.length !== 2) return;
+      if (survivors.length !== 2) return sim.world.fail('expectation', '-', 'nobody leads');
       sim.host(survivors[0]!).requestLock({ lock: 'web' });
       sim.command(15_000, proposer, { kind: 'voters', add: nameOf(newVoter) });
       for (const index of survivors) {

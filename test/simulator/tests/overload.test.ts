@@ -37,6 +37,12 @@ test('if all restart while the voters have little CPU to spare, they are whole w
   expect(measureOutage({ ...outage, seed: 1 }).recoveryMs).toBeLessThanOrEqual(30_000);
 });
 
+// Six of seven hosts restart while seven others join, and a calm voter needs 30% of its CPU.
+test('the scene allows twice as long if most hosts restart through such voters', () => {
+  const settings = { scene: 'overload', seed: 9_610_180, nodes: null, untilMs: null };
+  expect(runScene(settings).violation).toBeNull();
+});
+
 test.for([71_006, 72_219])(
   'while most voters are paused, relays are no storm (seed %i)',
   { tags: 'slow' },
