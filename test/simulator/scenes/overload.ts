@@ -61,21 +61,24 @@ export const overload: Scene = {
       datagramMs,
     });
 
-    let doMostRestartAtOnce = false;
+    let doMostReturnAtOnce = false;
     for (let faultsLeft = 1 + random.below(2); faultsLeft > 0; faultsLeft--) {
       const startMs = random.between(FAULTS_FROM_MS, HEALED_AT_MS - 500);
       const endMs = faultsLeft === 1 ? HEALED_AT_MS : random.between(startMs, HEALED_AT_MS);
       const actions = drawMassFault(sim, initialCount);
       for (const action of actions) sim.injectFault(startMs, endMs, action);
       const restartCount = actions.filter(({ kind }) => kind === 'power-loss').length;
-      doMostRestartAtOnce ||= restartCount > initialCount / 2;
+      const pausedVoterCount = actions.filter(
+        (action) => action.kind === 'pause' && action.host < voterCount,
+      ).length;
+      doMostReturnAtOnce ||= restartCount > initialCount / 2 || pausedVoterCount > voterCount / 2;
     }
     // Allow extra time for a voter to read and answer the backlog in its socket. Until then, it
     // only sees old packets.
     const backlogMs = (2 * FULL_SOCKET_DATAGRAMS * datagramMs) / (1 - FAULT_FREE_CPU_SHARE.max);
     const mayTakeTwiceAsLong =
       nodes - initialCount >= LARGE_JOIN_HOSTS ||
-      (doMostRestartAtOnce && cpuShare >= HIGH_CPU_SHARE);
+      (doMostReturnAtOnce && cpuShare >= HIGH_CPU_SHARE);
     const withinMs = (mayTakeTwiceAsLong ? 2 : 1) * (RECOVERY_TIMEOUT_MS + backlogMs);
     sim.extendTo(sim.untilMs + withinMs - RECOVERY_TIMEOUT_MS);
     sim.expectFullRecovery(HEALED_AT_MS, withinMs, sim.endMs);
