@@ -118,8 +118,10 @@ function createClusters(
     // With a failover delay, agents wait longer before they try a dead member's address, so the
     // clusters could meet too late for ../checkers/one-cluster.ts. But agents try their join
     // addresses (`seeds`) every two seconds, so we add the address of the host that may die.
+    const { address } = hosts[VOTER_COUNT]!;
+    sim.world.dns.set(address, [address]);
     for (const host of sim.world.randomFailoverDelayMs > 0 ? hosts : []) {
-      host.launch = { ...host.launch, seeds: [...host.launch.seeds, hosts[VOTER_COUNT]!.address] };
+      host.launch = { ...host.launch, seeds: [...host.launch.seeds, address] };
     }
     if (variant === 'namesakes') {
       for (const [i, host] of hosts.entries()) host.launch = { ...host.launch, name: nameOf(i) };
