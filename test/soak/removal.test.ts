@@ -17,6 +17,11 @@ const STARTERS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   fallback: {
     [`${UNITS}/failing.service`]: `[Unit]\nOnFailure=fallback.service\n[Service]\nExecStart=false\n${AT_BOOT}`,
   },
+  // systemd doesn't load report.service before cron starts it.
+  needed: {
+    [`${UNITS}/report.service`]: '[Unit]\nRequires=needed.service\n[Service]\nExecStart=true\n',
+    '/etc/cron.d/report': '@reboot root systemctl start report\n',
+  },
   scripted: { '/etc/cron.d/scripted': '@reboot root systemctl start scripted\n' },
 };
 /** Debian's postgresql.service starts this unit, even while the unit itself is disabled. */
@@ -35,7 +40,7 @@ async function activeUnitsOn(machine: Machine): Promise<string[]> {
 async function reboot(machine: Machine): Promise<void> {
   await machine.shutDown(60_000);
   await machine.boot();
-  await machine.run('touch /etc/watched; systemctl start scripted');
+  await machine.run('touch /etc/watched; systemctl start scripted report');
   await machine.waitFor(`systemctl is-failed failing &&
     [ -n "$(systemctl show --value --property=LastTriggerUSec timed.timer)" ] &&
     [ -z "$(systemctl list-jobs --no-legend)" ]`);
@@ -64,7 +69,7 @@ describeMachines('a host that no longer takes part in a service', () => {
         await writeFile(machine, `${UNITS}/${unit}.service`, IDLE);
         for (const [path, text] of Object.entries(files)) {
           await writeFile(machine, path, text);
-          if (path.startsWith(UNITS)) await machine.run(`systemctl enable ${path}`);
+          if (text.includes(AT_BOOT)) await machine.run(`systemctl enable ${path}`);
         }
       }
     }
@@ -101,7 +106,7 @@ describeMachines('a host that no longer takes part in a service', () => {
   test('says how to get a blocked unit back, and frees an ordinary one', async () => {
     const status = await m3.run(`systemctl status --full ${POSTGRES} || true`);
     const [, command] = /To run it on this host without quorate: (.*)/.exec(status)!;
-    await m3.run(`${command}; systemctl start ${POSTGRES} ordinary`);
+    await m3.run(`${command}; systemctl start ordinary`);
     expect(await activeUnitsOn(m3)).toEqual([POSTGRES, 'ordinary']);
     await m3.run(`systemctl stop ${POSTGRES} ordinary`);
   });

@@ -2,20 +2,25 @@
 // ../../soak/removal.test.ts tries it with the real systemd, and with reboots.
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { fakePrograms } from '../../support/fakes/fake-programs.ts';
 import { scratchDirectory } from '../../support/temporary.ts';
 
 const UNBIND = join(import.meta.dirname, '../../../src/services/host/usr/lib/quorate/unbind');
-const ANSWERS = 'case $1 in show) echo Id=web.service; echo WantedBy= ;; esac';
+const ANSWERS = `case $1 in
+  show) echo Id=web.service; echo Names=web.service www.service; echo WantedBy= ;;
+esac`;
 const BLOCKED = ['zz-quorate-blocked.conf'];
 
-/** Runs the script for web.service, among these other files. Returns the drop-ins that remain. */
-function unbind(systemctl: string, files: Readonly<Record<string, string>> = {}) {
-  const root = scratchDirectory();
-  const dropIn = '/etc/systemd/system/web.service.d/zz-quorate.conf';
+/** Runs the script for a unit, among these other files. Returns the drop-ins that remain. */
+function unbind(
+  systemctl: string,
+  files: Readonly<Record<string, string>> = {},
+  { unit = 'web.service', root = scratchDirectory() } = {},
+) {
+  const dropIn = `/etc/systemd/system/${unit}.d/zz-quorate.conf`;
   for (const [path, text] of Object.entries({ [dropIn]: '', ...files })) {
     mkdirSync(dirname(root + path), { recursive: true });
     writeFileSync(root + path, `${text}\n`);
@@ -45,7 +50,8 @@ test.each([
 ])('a unit with %s is blocked, and the message says why and how to undo that', (property) => {
   const { stdout, dropIns } = unbind(`${ANSWERS}; [ $1 != show ] || echo ${property}=a.service`);
   expect(dropIns).toEqual(BLOCKED);
-  expect(stdout).toMatch(/start it here: a\.service\.\n.*: rm \S+ && systemctl daemon-reload\n$/);
+  expect(stdout).toContain('this would start it here: a.service.\n');
+  expect(stdout).toMatch(/: rm \S+ && systemctl daemon-reload && systemctl enable --now web/);
 });
 
 test.each([
@@ -62,13 +68,49 @@ test.each([
   ['/var/spool/cron/crontabs/root', '0 4 * * * /bin/systemctl restart db web'],
   ['/etc/letsencrypt/renewal-hooks/post/web', "systemctl --no-block start 'web.service'"],
   ['/etc/rc.local', 'service web start'],
+  ['/etc/monit/conf-available/web', '  start program = "/etc/init.d/web start"'],
+  ['/etc/logrotate.d/web', '\tinvoke-rc.d web restart'],
+  ['/etc/cron.d/enable', '@reboot root sleep 1; systemctl enable --now web'],
+  ['/etc/cron.d/alias', '@reboot root systemctl restart www'],
+  ['/usr/lib/systemd/system/kick.service', 'ExecStart=systemctl start web'],
+  // systemd only reports the dependencies of units that it has loaded.
+  ['/etc/systemd/system/report.service', 'Requires=web.service'],
+  ['/usr/lib/systemd/system/connection@.service', 'Wants = db.service web.service'],
+  ['/usr/lib/systemd/system/shop.target.wants/web.service', ''],
 ])('a unit that %s starts is blocked', (path, text) => {
   const { stdout, dropIns } = unbind(ANSWERS, { [path]: text });
   expect(dropIns).toEqual(BLOCKED);
   expect(stdout).toContain(path);
 });
 
+test('a starter is found through a symbolic link', () => {
+  const root = scratchDirectory();
+  mkdirSync(`${root}/etc`);
+  symlinkSync(`${root}/opt/start`, `${root}/etc/start`);
+  const files = { '/opt/start': 'systemctl start web' };
+  expect(unbind(ANSWERS, files, { root }).dropIns).toEqual(BLOCKED);
+});
+
 test.each([
+  ['/etc/systemd/system/dump@.service', 'Wants=db@%i.service'],
+  ['/etc/cron.d/db', String.raw`@reboot root systemctl start 'db@a\x2db'`],
+])('an instance of a template is blocked if %s starts it', (path, text) => {
+  const unit = String.raw`db@a\x2db.service`;
+  const answers = `[ $1 != show ] || printf '%s\\n' 'Id=${unit}'`;
+  expect(unbind(answers, { [path]: text }, { unit }).dropIns).toEqual(BLOCKED);
+});
+
+// The blocker would also apply to web.service, even after the service's file is corrected.
+test('an alias is not blocked, since no service may name one', () => {
+  const answers = `${ANSWERS}; [ $1 != show ] || echo WantedBy=shop.service`;
+  expect(unbind(answers, {}, { unit: 'www.service' }).dropIns).toEqual([]);
+});
+
+test.each([
+  '; Afterward, run systemctl restart web',
+  'systemctl restart php && logger "restarted the web stack"',
+  'echo "Usage: /etc/init.d/web {start|stop}"',
+  'systemctl disable --now web',
   '# Afterward, run systemctl restart web',
   'systemctl reload web',
   'systemctl try-restart web',
