@@ -6,7 +6,7 @@
 
 import { accessSync, closeSync, constants, existsSync, fstatSync, openSync } from 'node:fs';
 import { createConnection, type Socket } from 'node:net';
-import { basename, dirname } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 
 /**
  * Matches our socket directories in /tmp, and captures the uid in their name. We must check who
@@ -18,6 +18,9 @@ const DIRECTORY_IN_TMP = /^\/tmp\/quorate-(\d+)(?:-dev)?(?:\/quorate-locks)?$/;
 /** The directory for a real agent's settings and key. Unlike /run, it survives a reboot. */
 const CONFIG_DIRECTORY = '/etc/quorate';
 
+/** The socket of an installed agent. */
+const SYSTEM_SOCKET = '/run/quorate/quorate.sock';
+
 /** Returns the default socket paths of a real agent, in order of preference. */
 export function defaultSockets(
   env: Readonly<Record<string, string | undefined>>,
@@ -25,7 +28,7 @@ export function defaultSockets(
 ): readonly string[] {
   const runtimeDir = env.XDG_RUNTIME_DIR;
   return [
-    '/run/quorate/quorate.sock',
+    SYSTEM_SOCKET,
     ...(runtimeDir?.startsWith('/') === true ? [`${runtimeDir}/quorate/quorate.sock`] : []),
     `/tmp/quorate-${uid}/quorate.sock`,
   ];
@@ -37,6 +40,11 @@ export function defaultSockets(
  */
 export function devSocket(uid: number): string {
   return `/tmp/quorate-${uid}-dev/quorate.sock`;
+}
+
+/** Whether `path` is the socket of an agent that is configured on this host, running or not. */
+export function isInstalledAgentSocket(path: string): boolean {
+  return resolve(path) === SYSTEM_SOCKET && existsSync(`${CONFIG_DIRECTORY}/quorate.toml`);
 }
 
 /** The admin socket of the agent that a client should talk to. */
@@ -63,12 +71,14 @@ export function findSocket(
   if (env.QUORATE_SOCKET) return { path: env.QUORATE_SOCKET, from: 'QUORATE_SOCKET' };
 
   // We look for the directory, because an agent removes its socket when it stops, and because this
-  // user may not be allowed to look inside.
-  const defaults = defaultSockets(env, uid);
+  // user may not be allowed to look inside. A cron job has no XDG_RUNTIME_DIR, but must find the
+  // same agent as its user's shell.
+  const XDG_RUNTIME_DIR = env.XDG_RUNTIME_DIR ?? `/run/user/${uid}`;
+  const defaults = defaultSockets({ XDG_RUNTIME_DIR }, uid);
   const realPath = defaults.find((path) => existsSync(dirname(path)));
   if (realPath !== undefined) return { path: realPath, from: 'default' };
   const isDevMeant = !existsSync(CONFIG_DIRECTORY) && existsSync(devSocket(uid));
-  return { path: isDevMeant ? devSocket(uid) : defaults[0]!, from: 'default' };
+  return { path: isDevMeant ? devSocket(uid) : SYSTEM_SOCKET, from: 'default' };
 }
 
 /**

@@ -107,6 +107,31 @@ describe('beside a --dev agent', { tags: ['mounts', 'other-users', 'ip', 'slow']
     expect((await host.run('nobody', LIBRARY_SELF)).output).toBe('no-socket\n');
   });
 
+  // quorate passes this variable to services and to the commands of `run`.
+  test('QUORATE_SOCKET cannot put a --dev agent in the place of an installed one', async () => {
+    const host = await PrivateHost.boot();
+    await host.run('root', 'mkdir /etc/quorate && touch /etc/quorate/quorate.toml');
+    const { code, output } = await host.run(
+      'root',
+      'QUORATE_SOCKET=/run/quorate/quorate.sock quorate agent --dev -- true',
+    );
+    expect(output).toContain("is the socket of this host's real agent");
+    expect(code).toBe(64);
+  });
+
+  test("a cron job finds its user's real agent without XDG_RUNTIME_DIR", async () => {
+    const host = await PrivateHost.boot();
+    await startDevAgent(host, 'nobody');
+    await host.run('root', 'install -d -o nobody /run/user/65534');
+    const real = host.start(
+      'nobody',
+      `XDG_RUNTIME_DIR=/run/user/65534 exec quorate agent --name real --max-voters 1 \
+        --bind 127.0.0.1:7946 --state-dir /tmp/state`,
+    );
+    await untilPrinted(real, '"msg":"listening"');
+    expect((await host.run('nobody', RUN)).output).toContain('lock from real\n');
+  });
+
   test.for(['root', 'nobody'] as const)(
     'the socket of a killed one does not hide the next agent of %s',
     async (user) => {
