@@ -88,3 +88,37 @@ test('nobody is fenced if one voter is forgotten while another leaves', () => {
   expect(n2.exit?.reason).toBe('left');
   expect(voterCount(n3)).toBe(3);
 });
+
+/** Returns a host that the only other voter has just left, under a failover delay of a minute. */
+function leftAloneWithFailoverDelay(): { cluster: SimulatedCluster; lone: SimulatedAgent } {
+  const { cluster, all } = atRest(2);
+  const [n1, lone] = all;
+  n1.command({ kind: 'failover-delay', ms: 60_000, forMs: null });
+  cluster.pass(80_000);
+  n1.command({ kind: 'leave' });
+  cluster.pass(5_000);
+  expect(voterCount(lone)).toBe(1);
+  return { cluster, lone };
+}
+
+test('a new lone voter says at once how long the failover delay holds up a change', () => {
+  const { cluster, lone } = leftAloneWithFailoverDelay();
+  cluster.join('n3', lone);
+  cluster.pass(5_000);
+
+  const refusal = { code: 'failover-delay', message: expect.stringMatching(/in 5\d s$/) };
+  expect(lone.command({ kind: 'voters', add: 'n3' }).result).toMatchObject(refusal);
+  expect(lone.command({ kind: 'leave' }).result).toMatchObject(refusal);
+
+  cluster.pass(60_000);
+  const later = lone.command({ kind: 'voters', add: 'n3' });
+  cluster.pass(2_000);
+  expect(later.result).toStrictEqual({ kind: 'done' });
+});
+
+test('the last host may leave during the failover delay, because no voters have to change', () => {
+  const { cluster, lone } = leftAloneWithFailoverDelay();
+  lone.command({ kind: 'leave' });
+  cluster.pass(10_000);
+  expect(lone.exit?.reason).toBe('left');
+});

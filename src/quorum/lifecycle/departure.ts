@@ -132,10 +132,7 @@ export function prepareExit(
   // An agent that merely stops keeps its vote.
   if (plan.kind === 'stopped' || clusterState === null) return true;
 
-  // If other members remain, even the only voter gives up its vote. It first makes one of them a
-  // voter (consensus/voters.ts).
-  const mustGiveUpVote =
-    isVoter(clusterState, self.id) && (clusterState.voters.length > 1 || othersRemain(components));
+  const mustGiveUpVote = wouldLeavingChangeVoters(self, components);
   if (mustGiveUpVote) departure.markHadVote();
 
   // If the others need our vote, we wait even past the deadline, or they might never have a
@@ -159,6 +156,16 @@ export function prepareExit(
     return false;
   }
   return isAdoptedByMajority(self, components) || !shouldWait;
+}
+
+/**
+ * Whether we have a vote that we must give up before we leave. If other members remain, even the
+ * only voter does so. It first makes one of them a voter (consensus/voters.ts).
+ */
+export function wouldLeavingChangeVoters(self: LocalNode, components: ClusterComponents): boolean {
+  const { clusterState } = components.replica;
+  if (clusterState === null || !isVoter(clusterState, self.id)) return false;
+  return clusterState.voters.length > 1 || othersRemain(components);
 }
 
 /** Whether other members are still here or expected back. */

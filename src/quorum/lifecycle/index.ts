@@ -6,4 +6,5 @@ export {
   createComponents,
   type NodeContext,
 } from './components.ts';
+export { wouldLeavingChangeVoters } from './departure.ts';
 export { Lifecycle } from './lifecycle.ts';

@@ -30,7 +30,11 @@ import {
 import { isSettled } from '../consensus/index.ts';
 import type { CommandResult, RefusedCommandCode } from '../effect.ts';
 import type { Command } from '../input.ts';
-import type { ClusterComponents, Lifecycle } from '../lifecycle/index.ts';
+import {
+  type ClusterComponents,
+  type Lifecycle,
+  wouldLeavingChangeVoters,
+} from '../lifecycle/index.ts';
 import type { LocalNode } from '../local-node.ts';
 import { type ChangeRequest, LIMITS } from '../message.ts';
 import type { Step } from '../step.ts';
@@ -106,10 +110,11 @@ export class CommandHandler {
     return this.#failoverDelayLeaveRefusal(time) === null && this.#lifecycle.mayLeave(time.now);
   }
 
-  /** Returns a refusal if we are a voter, and the failover delay blocks a change of the voters. */
+  /** Returns a refusal if our leave would change the voters, and the failover delay blocks that. */
   #failoverDelayLeaveRefusal(time: StepTime): CommandResult | null {
     const components = this.#self.isMember ? this.#lifecycle.components : null;
-    return components?.replica.isVoter ? failoverDelayRefusal(components, time) : null;
+    if (components === null || !wouldLeavingChangeVoters(this.#self, components)) return null;
+    return failoverDelayRefusal(components, time);
   }
 
   get nextAt(): MonotonicMs {

@@ -33,7 +33,7 @@ export function failoverDelayOf(
     silent: listsSilentHosts ? silentHosts(clusterState, components, blanketWaitMs, now) : [],
     reconfigDelayLeftMs:
       clusterState.voters.length === 1
-        ? 0
+        ? acceptor.reconfigDelayLeftMs(now)
         : Math.max(blanketWaitMs, acceptor.reconfigDelayLeftMs(now)),
     recoversInMs: nextChange.recoveryWaitLeftMs(now),
   };
