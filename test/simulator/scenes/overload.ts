@@ -71,7 +71,10 @@ export const overload: Scene = {
       const pausedVoterCount = actions.filter(
         (action) => action.kind === 'pause' && action.host < voterCount,
       ).length;
-      doMostReturnAtOnce ||= restartCount > initialCount / 2 || pausedVoterCount > voterCount / 2;
+      // A lease may already be one base interval old when the pause begins.
+      const mayEndLeases = endMs - startMs >= world.timings.leaseMs - world.timings.baseIntervalMs;
+      doMostReturnAtOnce ||=
+        restartCount > initialCount / 2 || (pausedVoterCount > voterCount / 2 && mayEndLeases);
     }
     // Allow extra time for a voter to read and answer the backlog in its socket. Until then, it
     // only sees old packets.

@@ -2,11 +2,13 @@
 //
 // @module-tag slow
 
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { median } from '../membership/figures.ts';
 import { measureOutage } from '../overload.ts';
 import { runScene } from '../run.ts';
-import { range } from '../scenes/simulation.ts';
+import { overload } from '../scenes/overload.ts';
+import { range, Simulation } from '../scenes/simulation.ts';
+import { World } from '../world/world.ts';
 
 const FLEET = { hosts: 50, datagramMs: 2 };
 
@@ -41,6 +43,28 @@ test('if all restart while the voters have little CPU to spare, they are whole w
 test('the scene allows twice as long if most hosts restart through such voters', () => {
   const settings = { scene: 'overload', seed: 9_610_180, nodes: null, untilMs: null };
   expect(runScene(settings).violation).toBeNull();
+});
+
+// All five voters are paused for 8 s, and a calm voter needs 30% of its CPU.
+test('the scene allows twice as long if most such voters resume from a pause together', () => {
+  const settings = { scene: 'overload', seed: 14_920_127, nodes: null, untilMs: null };
+  expect(runScene(settings).violation).toBeNull();
+});
+
+// Most voters are paused for 1 s, and a calm voter needs 32% of its CPU.
+test('the scene allows no extra time after a pause that is too short to end a lease', () => {
+  const seed = 20_000_013;
+  const sim = new Simulation(new World({ seed, profile: 'lan' }), 25, overload.untilMs, seed);
+  const expectFullRecovery = vi.spyOn(sim, 'expectFullRecovery');
+  overload.play(sim);
+  for (const voter of ['n2', 'n4', 'n5']) {
+    expect(sim.faultLog).toContain(`15.019s..16.000s pause ${voter}`);
+  }
+
+  // Twice the bound would be more than 30 s.
+  const [, withinMs] = expectFullRecovery.mock.calls[0]!;
+  expect(withinMs).toBeLessThan(30_000);
+  expect(runScene({ scene: 'overload', seed, nodes: null, untilMs: null }).violation).toBeNull();
 });
 
 test.for([71_006, 72_219])(
