@@ -203,6 +203,7 @@ async function playRandomSeeds(
     'recovering+failover-delay',
     'neighbors+failover-delay',
     'ordinary+failover-delay',
+    'overload+failover-delay',
   ];
   const seconds = budget.seconds / scenes.length;
   for (const scene of scenes) {
