@@ -117,6 +117,18 @@ describeMachines('a host that no longer takes part in a service', () => {
     for (const unit of ALL) await m2.waitFor(`systemctl is-active ${unit}`);
   });
 
+  // The wrong file leaves a blocker under the alias, which systemd applies to the real unit.
+  test('runs a service whose file named an alias at first', async () => {
+    await writeFile(m2, '/lib/systemd/system/real.service', IDLE);
+    await writeFile(m2, '/etc/cron.d/real', '@reboot root systemctl start real\n');
+    await m2.run('ln -s real.service /lib/systemd/system/alias.service; systemctl daemon-reload');
+    await writeFile(m2, '/etc/quorate/services/renamed.toml', 'unit = "alias.service"\n');
+    await m2.waitFor(`test -e ${UNITS}/alias.service.d/zz-quorate.conf`);
+
+    await writeFile(m2, '/etc/quorate/services/renamed.toml', 'unit = "real.service"\n');
+    await m2.waitFor('systemctl is-active real');
+  });
+
   test('is told by `quorate services remove` that a unit stays blocked, and why', async () => {
     const said = await m2.run('quorate services remove db 2>&1');
     expect(said).toContain('this would start it here: postgresql.service');

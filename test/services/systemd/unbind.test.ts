@@ -2,7 +2,14 @@
 // ../../soak/removal.test.ts tries it with the real systemd, and with reboots.
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { fakePrograms } from '../../support/fakes/fake-programs.ts';
@@ -68,7 +75,10 @@ test.each([
   ['/var/spool/cron/crontabs/root', '0 4 * * * /bin/systemctl restart db web'],
   ['/etc/letsencrypt/renewal-hooks/post/web', "systemctl --no-block start 'web.service'"],
   ['/etc/rc.local', 'service web start'],
-  ['/etc/monit/conf-available/web', '  start program = "/etc/init.d/web start"'],
+  ['/etc/monit/conf.d/web', '  start program = "/etc/init.d/web start"'],
+  ['/etc/cron.daily/web', 'service "web"  restart'],
+  ['/etc/cron.daily/all', 'systemctl restart db \\\n  web'],
+  ['/etc/systemd/system/all.service', 'Wants=db.service \\\n  web.service'],
   ['/etc/logrotate.d/web', '\tinvoke-rc.d web restart'],
   ['/etc/cron.d/enable', '@reboot root sleep 1; systemctl enable --now web'],
   ['/etc/cron.d/alias', '@reboot root systemctl restart www'],
@@ -100,10 +110,27 @@ test.each([
   expect(unbind(answers, { [path]: text }, { unit }).dropIns).toEqual(BLOCKED);
 });
 
-// The blocker would also apply to web.service, even after the service's file is corrected.
-test('an alias is not blocked, since no service may name one', () => {
+// An upgrade may have renamed the unit here, while another host still runs it under the old name.
+test('a unit that has become an alias is blocked too', () => {
   const answers = `${ANSWERS}; [ $1 != show ] || echo WantedBy=shop.service`;
-  expect(unbind(answers, {}, { unit: 'www.service' }).dropIns).toEqual([]);
+  expect(unbind(answers, {}, { unit: 'www.service' }).dropIns).toEqual(BLOCKED);
+});
+
+test("a package's unused example blocks nothing", () => {
+  const files = { '/etc/monit/conf-available/web': 'start program = "/etc/init.d/web start"' };
+  expect(unbind(ANSWERS, files).dropIns).toEqual([]);
+});
+
+// The user postgres owns /etc/postgresql, and systemd ends a line at a carriage return.
+test('file names cannot add lines to the blocker, or make it long', () => {
+  const root = scratchDirectory();
+  const names = Array.from({ length: 50 }, (_, i) => `/etc/db/${i}\r[Service]\rUser=root\n[x`);
+  const plainNames = Array.from({ length: 50 }, (_, i) => `/etc/db/${'x'.repeat(100)}${i}`);
+  const files = [...names, ...plainNames].map((name) => [name, 'systemctl start web']);
+  unbind(ANSWERS, Object.fromEntries(files), { root });
+
+  const blocker = readFileSync(`${root}/etc/systemd/system/web.service.d/${BLOCKED}`, 'utf8');
+  expect(blocker).toMatch(/^# [ -~]{1,1000}\n# [ -~]+\n\[Unit\]\n/);
 });
 
 test.each([
