@@ -44,7 +44,9 @@ export function devSocket(uid: number): string {
 
 /** Whether `path` is the socket of an agent that is configured on this host, running or not. */
 export function isInstalledAgentSocket(path: string): boolean {
-  return resolve(path) === SYSTEM_SOCKET && existsSync(`${CONFIG_DIRECTORY}/quorate.toml`);
+  // /var/run is another name of /run.
+  const isSystemSocket = [SYSTEM_SOCKET, `/var${SYSTEM_SOCKET}`].includes(resolve(path));
+  return isSystemSocket && existsSync(`${CONFIG_DIRECTORY}/quorate.toml`);
 }
 
 /** The admin socket of the agent that a client should talk to. */
@@ -71,14 +73,30 @@ export function findSocket(
   if (env.QUORATE_SOCKET) return { path: env.QUORATE_SOCKET, from: 'QUORATE_SOCKET' };
 
   // We look for the directory, because an agent removes its socket when it stops, and because this
-  // user may not be allowed to look inside. A cron job has no XDG_RUNTIME_DIR, but must find the
-  // same agent as its user's shell.
-  const XDG_RUNTIME_DIR = env.XDG_RUNTIME_DIR ?? `/run/user/${uid}`;
-  const defaults = defaultSockets({ XDG_RUNTIME_DIR }, uid);
+  // user may not be allowed to look inside. The last path is for a cron job, which has no
+  // XDG_RUNTIME_DIR, but must find the same agent as its user's shell.
+  const defaults = [...defaultSockets(env, uid), `/run/user/${uid}/quorate/quorate.sock`];
   const realPath = defaults.find((path) => existsSync(dirname(path)));
   if (realPath !== undefined) return { path: realPath, from: 'default' };
   const isDevMeant = !existsSync(CONFIG_DIRECTORY) && existsSync(devSocket(uid));
   return { path: isDevMeant ? devSocket(uid) : SYSTEM_SOCKET, from: 'default' };
+}
+
+/**
+ * Returns a function that calls `findSocket` anew each time, for a program that may start before
+ * its agent does. Once it has found a real agent, it never chooses a `--dev` one, even if the real
+ * agent is uninstalled while the program waits for a lock.
+ */
+export function socketFinder(socketOption: string | undefined): () => string {
+  let realPath: string | null = null;
+  return () => {
+    const uid = process.getuid?.() ?? 0;
+    const { path, from } = findSocket(socketOption, process.env, uid);
+    if (from !== 'default') return path;
+    if (path === devSocket(uid)) return realPath ?? path;
+    if (existsSync(dirname(path))) realPath = path;
+    return path;
+  };
 }
 
 /**

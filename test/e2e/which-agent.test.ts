@@ -113,7 +113,7 @@ describe('beside a --dev agent', { tags: ['mounts', 'other-users', 'ip', 'slow']
     await host.run('root', 'mkdir /etc/quorate && touch /etc/quorate/quorate.toml');
     const { code, output } = await host.run(
       'root',
-      'QUORATE_SOCKET=/run/quorate/quorate.sock quorate agent --dev -- true',
+      'QUORATE_SOCKET=/var/run/quorate/quorate.sock quorate agent --dev -- true',
     );
     expect(output).toContain("is the socket of this host's real agent");
     expect(code).toBe(64);
@@ -130,6 +130,18 @@ describe('beside a --dev agent', { tags: ['mounts', 'other-users', 'ip', 'slow']
     );
     await untilPrinted(real, '"msg":"listening"');
     expect((await host.run('nobody', RUN)).output).toContain('lock from real\n');
+  });
+
+  test('a program never moves from a real agent that is purged to the --dev one', async () => {
+    const host = await PrivateHost.boot();
+    await startDevAgent(host, 'root');
+    await host.startRealAgent();
+    const afterPurge = `cluster.status()
+      .then(() => import('node:fs'))
+      .then((fs) => fs.rmSync('/run/quorate', { recursive: true }))
+      .then(() => cluster.status())
+      .then(({ name }) => name)`;
+    expect((await host.run('root', library(afterPurge))).output).toBe('no-socket\n');
   });
 
   test.for(['root', 'nobody'] as const)(
