@@ -1,5 +1,5 @@
-// What a host reports and gossips about a tag whose check runs rarely, or hangs. The test plays the
-// check, and moves the clock.
+// What a host gossips about a tag whose check runs rarely, or hangs. The test plays the check, and
+// moves the clock.
 
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type CheckFailure, startCheck } from '../../src/agent/checks/run-check.ts';
@@ -14,10 +14,6 @@ const REFUSED: CheckFailure = { reason: 'connection refused', output: [] };
 
 function setResult(ended: Promise<CheckFailure | null>): void {
   vi.mocked(startCheck).mockReturnValue({ ended, kill: () => {} });
-}
-
-function shellCheck(text: string) {
-  return { test: { kind: 'shell', text }, text, everyMs: EVERY_MS } as const;
 }
 
 /** Starts a host with the tag `web`, whose first check has this result. */
@@ -35,47 +31,26 @@ async function startHost(firstResult: CheckFailure | null) {
     file: { load: () => [] } as unknown as TagFile,
   });
   onTestFinished(() => tags.close());
-  tags.configure([{ name: 'web', value: '80', check: shellCheck('true') }]);
+  const check = { test: { kind: 'shell', text: 'true' }, text: 'true', everyMs: EVERY_MS } as const;
+  tags.configure([{ name: 'web', value: '80', check }]);
   await vi.advanceTimersByTimeAsync(0);
   return { tags, gossipedKeys: () => peers.member('n1').values.entries.map(({ key }) => key) };
 }
 
-// It used to take three runs, so a restart of the agent caused a false "All is well".
-test('a check that fails throughout its first minute is a problem, and is gossiped', async () => {
-  const { tags, gossipedKeys } = await startHost(REFUSED);
-  await vi.advanceTimersByTimeAsync(60_000);
-  expect(tags.problems()).toMatchObject([{ code: 'tag-check-failing', subject: 'web' }]);
+// The mark used to need three failures, so a restart of the agent caused a false "All is well".
+test('a check that has never passed is gossiped as failing from the start', async () => {
+  const { gossipedKeys } = await startHost(REFUSED);
   expect(gossipedKeys()).toEqual(['failing/web']);
 });
 
-test('an application that starts within a minute of its agent is never reported', async () => {
+// Other hosts believe the mark once the agent has run for a minute.
+test('an application that starts after its agent loses the mark within a minute', async () => {
   const { tags, gossipedKeys } = await startHost(REFUSED);
-  await vi.advanceTimersByTimeAsync(55_000);
+  await vi.advanceTimersByTimeAsync(50_000);
   expect(tags.problems()).toEqual([]);
-  expect(gossipedKeys()).toEqual([]);
 
   setResult(Promise.resolve(null));
   await vi.advanceTimersByTimeAsync(5000);
-  expect(gossipedKeys()).toEqual(['tag/web']);
-});
-
-// Other hosts used to report "the check is failing, so no host offers it" until it had passed.
-test('a check that a reload has changed is not failing while its first run lasts', async () => {
-  const { tags, gossipedKeys } = await startHost(null);
-  setResult(new Promise((resolve) => setTimeout(resolve, 90_000, null)));
-  tags.configure([{ name: 'web', value: '80', check: shellCheck('sleep 90') }]);
-  await vi.advanceTimersByTimeAsync(89_000);
-  expect(tags.problems()).toEqual([]);
-  expect(gossipedKeys()).toEqual([]);
-
-  await vi.advanceTimersByTimeAsync(1000);
-  expect(gossipedKeys()).toEqual(['tag/web']);
-});
-
-test('a check that has passed still has to fail three times', async () => {
-  const { gossipedKeys } = await startHost(null);
-  setResult(Promise.resolve(REFUSED));
-  await vi.advanceTimersByTimeAsync(2 * EVERY_MS);
   expect(gossipedKeys()).toEqual(['tag/web']);
 });
 

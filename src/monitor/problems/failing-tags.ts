@@ -11,7 +11,6 @@ import type { HostProblemJson } from '../../api-types.ts';
 import { COUNTER_TICK_MS } from '../../base/pure/monotonic.ts';
 import type { Entry, Measurements, MemberRow, MonotonicMs, NodeView } from '../../quorum/index.ts';
 import { formatNames } from '../overview/timeline.ts';
-import { WARM_UP_MS } from './problem-kinds.ts';
 
 /**
  * How long we allow an application to start. A check must fail for this long before it counts.
@@ -25,7 +24,7 @@ const APP_STARTUP_MS = 60_000;
 
 interface FailingCheck {
   readonly host: string;
-  readonly failingForMs: number;
+  readonly since: MonotonicMs;
 }
 
 export function failingTagProblems(view: NodeView, now: MonotonicMs): HostProblemJson[] {
@@ -33,7 +32,7 @@ export function failingTagProblems(view: NodeView, now: MonotonicMs): HostProble
   if (checks.size === 0) return [];
   const offerCounts = countOffers(view, now);
   return [...checks]
-    .map(([tag, failing]) => tagProblem(tag, failing, offerCounts.get(tag) ?? 0))
+    .map(([tag, failing]) => tagProblem(tag, failing, offerCounts.get(tag) ?? 0, now))
     .filter((problem) => problem !== null);
 }
 
@@ -45,9 +44,10 @@ function tagProblem(
   tag: string,
   failing: readonly FailingCheck[],
   offerCount: number,
+  now: MonotonicMs,
 ): HostProblemJson | null {
   const hosts = failing
-    .filter(({ failingForMs }) => failing.length > offerCount || failingForMs >= APP_STARTUP_MS)
+    .filter(({ since }) => failing.length > offerCount || now - since >= APP_STARTUP_MS)
     .map(({ host }) => host);
   if (hosts.length === 0) return null;
 
@@ -63,27 +63,18 @@ function tagProblem(
 
 /** Returns the failing checks of reachable gossip-only hosts, by tag. */
 function failingChecks(view: NodeView, now: MonotonicMs): Map<string, FailingCheck[]> {
+  const hosts = view
+    .selection(hasFailingCheck, now)
+    .filter((host) => uptimeMsOf(view.measure(host, now)) >= APP_STARTUP_MS);
   const checks = new Map<string, FailingCheck[]>();
-  for (const host of view.selection(hasFailingCheck, now)) {
-    const uptimeMs = uptimeMsOf(view.measure(host, now));
-    if (uptimeMs < APP_STARTUP_MS) continue;
-    for (const { key, setAt } of host.values.entries.filter(isFailingTagMark)) {
+  for (const { name, values } of hosts) {
+    for (const { key, setAt } of values.entries.filter(isFailingTagMark)) {
       const tag = key.slice(FAILING_TAG_PREFIX.length);
       if (!checks.has(tag)) checks.set(tag, []);
-      checks.get(tag)!.push({ host: host.name, failingForMs: failureAgeMs(now - setAt, uptimeMs) });
+      checks.get(tag)!.push({ host: name, since: setAt });
     }
   }
   return checks;
-}
-
-/**
- * Returns how long a check has been failing. If the mark appeared while its agent was warming up,
- * we assume that the check has failed since the agent started. A new agent may need a minute to set
- * the mark (agent/tags/tag-check.ts), and if we then waited another, alerts would take the restart
- * for a repair.
- */
-function failureAgeMs(markAgeMs: number, uptimeMs: number): number {
-  return uptimeMs - markAgeMs < WARM_UP_MS ? uptimeMs : markAgeMs;
 }
 
 function hasFailingCheck({ isGossipOnly, isReachable, values }: MemberRow): boolean {

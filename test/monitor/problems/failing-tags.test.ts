@@ -53,14 +53,6 @@ test("a tag's first host gets a minute to start its application", () => {
   expect(problems()).toMatchObject([{ code: 'tag-unavailable' }]);
 });
 
-// A rare check takes a minute to fail. Another minute here would cause a false "All is well".
-test('a check that fails soon after its agent has started gets no second minute', () => {
-  const { peers, fail, problems } = fleet(3);
-  fail('g1');
-  peers.fields('g1', { counter: 6500, ageMs: 0 });
-  expect(problems()).toMatchObject([{ code: 'tag-check-failing' }]);
-});
-
 test('a rolling deploy is no problem, although some check fails throughout', () => {
   const { time, hosts, pass, fail, problems } = fleet(10);
   for (const host of hosts) {
