@@ -116,6 +116,17 @@ test('a new lone voter says at once how long the failover delay holds up a chang
   expect(later.result).toStrictEqual({ kind: 'done' });
 });
 
+test("a new host may ask for a vote at once if the lone voter's wait is over", () => {
+  const { cluster, lone } = leftAloneWithFailoverDelay();
+  cluster.pass(70_000);
+  const n3 = cluster.join('n3', lone);
+  cluster.pass(5_000);
+
+  const request = n3.command({ kind: 'voters', add: 'n3' });
+  cluster.pass(2_000);
+  expect(request.result).toStrictEqual({ kind: 'done' });
+});
+
 test('the last host may leave during the failover delay, because no voters have to change', () => {
   const { cluster, lone } = leftAloneWithFailoverDelay();
   lone.command({ kind: 'leave' });

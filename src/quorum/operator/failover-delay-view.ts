@@ -24,6 +24,8 @@ export function failoverDelayOf(
   const isHeardByMajority = heartbeats.isHeardByMajority({ now, bootMs });
   const blanketWaitMs = majorityBlanketWaitLeftMs(clusterState, components, now);
   const listsSilentHosts = clusterState.failoverDelay.longestMs > 0 && isHeardByMajority;
+  // Only a lone voter itself knows its wait. A host that joined later would count from its join.
+  const loneVoterWaitMs = replica.isVoter ? acceptor.reconfigDelayLeftMs(now) : 0;
   return {
     ...clusterState.failoverDelay,
     isHeardByMajority,
@@ -33,7 +35,7 @@ export function failoverDelayOf(
     silent: listsSilentHosts ? silentHosts(clusterState, components, blanketWaitMs, now) : [],
     reconfigDelayLeftMs:
       clusterState.voters.length === 1
-        ? acceptor.reconfigDelayLeftMs(now)
+        ? loneVoterWaitMs
         : Math.max(blanketWaitMs, acceptor.reconfigDelayLeftMs(now)),
     recoversInMs: nextChange.recoveryWaitLeftMs(now),
   };
