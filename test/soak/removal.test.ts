@@ -117,7 +117,7 @@ describeMachines('a host that no longer takes part in a service', () => {
     for (const unit of ALL) await m2.waitFor(`systemctl is-active ${unit}`);
   });
 
-  // The wrong file leaves a blocker under the alias, which systemd applies to the real unit.
+  // The wrong file used to leave a blocker under the alias, which also applied to the real unit.
   test('runs a service whose file named an alias at first', async () => {
     await writeFile(m2, '/lib/systemd/system/real.service', IDLE);
     await writeFile(m2, '/etc/cron.d/real', '@reboot root systemctl start real\n');
@@ -127,6 +127,16 @@ describeMachines('a host that no longer takes part in a service', () => {
 
     await writeFile(m2, '/etc/quorate/services/renamed.toml', 'unit = "real.service"\n');
     await m2.waitFor('systemctl is-active real');
+  });
+
+  test('keeps a unit blocked that an upgrade has renamed', async () => {
+    await m2.run(`cd ${UNITS}; mv ordinary.service modern.service
+      echo Alias=ordinary.service >>modern.service; systemctl enable modern
+      echo '@reboot root systemctl start modern' >/etc/cron.d/modern
+      rm /etc/quorate/services/ordinary.toml`);
+    await m2.waitFor(`! test -e ${UNITS}/ordinary.service.d/zz-quorate.conf`);
+    await m2.run('systemctl daemon-reload; systemctl stop modern; systemctl start modern');
+    expect(await m2.run('systemctl is-active modern || true')).toBe('inactive\n');
   });
 
   test('is told by `quorate services remove` that a unit stays blocked, and why', async () => {

@@ -111,9 +111,25 @@ test.each([
 });
 
 // An upgrade may have renamed the unit here, while another host still runs it under the old name.
-test('a unit that has become an alias is blocked too', () => {
+test('a unit that has become an alias is blocked under its new name', () => {
   const answers = `${ANSWERS}; [ $1 != show ] || echo WantedBy=shop.service`;
-  expect(unbind(answers, {}, { unit: 'www.service' }).dropIns).toEqual(BLOCKED);
+  const root = scratchDirectory();
+  expect(unbind(answers, {}, { unit: 'www.service', root }).dropIns).toEqual([]);
+  expect(readdirSync(`${root}/etc/systemd/system/web.service.d`)).toEqual(BLOCKED);
+});
+
+test('a link in a .wants directory counts even if it leads nowhere', () => {
+  const root = scratchDirectory();
+  const wants = `${root}/usr/lib/systemd/system/report.service.wants`;
+  mkdirSync(wants, { recursive: true });
+  symlinkSync('../web.service', `${wants}/web.service`);
+  expect(unbind(ANSWERS, {}, { root }).dropIns).toEqual(BLOCKED);
+});
+
+test("the unit's own init script blocks nothing", () => {
+  const text = `echo "Running '/etc/init.d/web start' failed"`;
+  const files = { '/etc/init.d/web': text, '/etc/rc2.d/K01web': text };
+  expect(unbind(ANSWERS, files).dropIns).toEqual([]);
 });
 
 test("a package's unused example blocks nothing", () => {
