@@ -73,9 +73,10 @@ export function findSocket(
   if (env.QUORATE_SOCKET) return { path: env.QUORATE_SOCKET, from: 'QUORATE_SOCKET' };
 
   // We look for the directory, because an agent removes its socket when it stops, and because this
-  // user may not be allowed to look inside. The last path is for a cron job, which has no
-  // XDG_RUNTIME_DIR, but must find the same agent as its user's shell.
-  const defaults = [...defaultSockets(env, uid), `/run/user/${uid}/quorate/quorate.sock`];
+  // user may not be allowed to look inside. A cron job has no XDG_RUNTIME_DIR, but must find the
+  // same agent as its user's shell, so we also look where that variable usually points.
+  const userSocket = `/run/user/${uid}/quorate/quorate.sock`;
+  const defaults = defaultSockets(env, uid).toSpliced(-1, 0, userSocket);
   const realPath = defaults.find((path) => existsSync(dirname(path)));
   if (realPath !== undefined) return { path: realPath, from: 'default' };
   const isDevMeant = !existsSync(CONFIG_DIRECTORY) && existsSync(devSocket(uid));
@@ -94,7 +95,7 @@ export function socketFinder(socketOption: string | undefined): () => string {
     const { path, from } = findSocket(socketOption, process.env, uid);
     if (from !== 'default') return path;
     if (path === devSocket(uid)) return realPath ?? path;
-    if (existsSync(dirname(path))) realPath = path;
+    if (existsSync(dirname(path)) || existsSync(CONFIG_DIRECTORY)) realPath = path;
     return path;
   };
 }

@@ -122,7 +122,7 @@ describe('beside a --dev agent', { tags: ['mounts', 'other-users', 'ip', 'slow']
   test("a cron job finds its user's real agent without XDG_RUNTIME_DIR", async () => {
     const host = await PrivateHost.boot();
     await startDevAgent(host, 'nobody');
-    await host.run('root', 'install -d -o nobody /run/user/65534');
+    await host.run('root', 'install -d -o nobody /run/user/65534; mkdir /tmp/quorate-65534');
     const real = host.start(
       'nobody',
       `XDG_RUNTIME_DIR=/run/user/65534 exec quorate agent --name real --max-voters 1 \
