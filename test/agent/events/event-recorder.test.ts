@@ -9,7 +9,7 @@ import type { Logger } from '../../../src/agent/log/log.ts';
 
 /** The recorder of the agent on n1. */
 function setup() {
-  const history = { earlier: [], earlierIncidents: [], append: () => {} };
+  const history = { earlier: [], earlierIncidents: [], runNumber: 0, append: () => {} };
   const logged: string[] = [];
   const logger = { debug: () => {}, info: (_: unknown, type: string) => logged.push(type) };
   const locks = new LockHistory([], () => 4500);
