@@ -14,14 +14,17 @@ const LEASE_TTL_S = 3600;
 /** A gRPC message starts with a compression flag and a 32-bit length. */
 const FRAME_HEADER_BYTES = 5;
 
-export async function startEtcd(): Promise<LockService> {
+/** `via` is a command prefix for the servers. */
+export async function startEtcd(via: readonly string[] = []): Promise<LockService> {
   const servers = new PeerProcesses();
   const { fleet } = servers;
   const hosts = Array.from({ length: SERVER_COUNT }, () => fleet.newAddress());
   const clientUrls = hosts.map((host) => `http://${host}:${CLIENT_PORT}`);
   const peerUrls = hosts.map((host) => `http://${host}:${PEER_PORT}`);
+  const [program, ...words] = [...via, 'etcd'];
   for (const i of hosts.keys()) {
-    servers.start('etcd', [
+    servers.start(program, [
+      ...words,
       `--name=e${i}`,
       `--data-dir=${fleet.newPath('etcd')}`,
       `--initial-cluster=${peerUrls.map((url, j) => `e${j}=${url}`).join(',')}`,

@@ -5,7 +5,9 @@ import { once } from 'node:events';
 import { Fleet } from '../../test/support/agents/fleet.ts';
 
 /** If the program is missing, this also tells the user what the table will lack. */
-export function isInstalled(program: 'etcd' | 'etcdctl' | 'keepalived' | 'serf'): boolean {
+export function isInstalled(
+  program: 'etcd' | 'etcdctl' | 'keepalived' | 'serf' | 'strace',
+): boolean {
   if (spawnSync(program, ['--version']).error === undefined) return true;
   process.stderr.write(`install ${program} to compare with it\n`);
   return false;
