@@ -4,7 +4,7 @@ import { internalErrorText } from '../cli/crash.ts';
 import { EXIT, failureOf } from '../cli/failure.ts';
 import { escapeText, type Io } from '../cli/output.ts';
 import { parse } from '../cli/parse.ts';
-import { withSocketFlagInHints } from '../cli/socket-in-hints.ts';
+import { withSocketNote } from '../cli/socket-note.ts';
 import { COMMANDS, loadCommands } from './commands.ts';
 import { completeNames } from './help/complete-names.ts';
 
@@ -23,7 +23,7 @@ const HELP_WORDS = ['help', '--help', '-help', '-h'];
  * Runs the command that `argv` names, and returns its exit code. Errors are printed, not thrown.
  */
 export async function main(argv: readonly string[], baseIo: Io): Promise<number> {
-  const io = withSocketFlagInHints(baseIo, argv);
+  const io = withSocketNote(baseIo, argv);
   try {
     if (argv.every((word) => HELP_WORDS.includes(word))) {
       const { commandList } = await import('./help/command-list.ts');

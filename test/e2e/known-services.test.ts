@@ -33,9 +33,7 @@ test('a service whose host is gone is down until it is removed, even after a pow
     await lab.waitFor('web is still down', () => isDown(agent));
   }
   expect((await survivor.run('status')).stdout).toContain('web is not running');
-  expect((await survivor.run('status', 'web')).stdout).toMatch(
-    /quorate services remove --socket \S+ web/,
-  );
+  expect((await survivor.run('status', 'web')).stdout).toMatch(/quorate services remove web/);
   expect((await survivor.get('/metrics')).body).toMatch(/service="web",state="failing"/);
 
   await survivor.post('/v1/locks/state', { name: 'web', state: 'removed', by: 'anna' });

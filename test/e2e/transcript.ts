@@ -41,6 +41,12 @@ export class Transcript {
     this.#hosts.push(...hosts);
   }
 
+  /** The length of the longest line so far. */
+  get width(): number {
+    const lines = this.#steps.flatMap((step) => step.split('\n'));
+    return Math.max(...lines.map((line) => line.length));
+  }
+
   comment(text: string): void {
     this.#add(`# ${text}\n`);
   }

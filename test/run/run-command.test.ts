@@ -15,7 +15,7 @@ import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { PROFILES } from '../../src/quorum/index.ts';
 import { findHostFeatures } from '../../src/run/child-group.ts';
 import { serve } from '../support/fakes/api-server.ts';
-import { run } from '../support/fakes/cli.ts';
+import { run, SOCKET_NOTE } from '../support/fakes/cli.ts';
 import { fakeAgent } from '../support/fakes/fake-agent.ts';
 import { fakePrograms } from '../support/fakes/fake-programs.ts';
 import type { FakeLease } from '../support/fakes/fake-view.ts';
@@ -86,7 +86,7 @@ async function running(path: string, flags: readonly string[], text: string, tra
 }
 
 const ADVICE = '  → the command only runs on the leader, so start it on every voter\n';
-const seeWhy = (path: string): string => `  → to see why: quorate status --socket ${path}\n`;
+const SEE_WHY = '  → to see why: quorate status\n';
 const FOREVER = 'while :; do sleep 0.02; done';
 const STUBBORN = [FOREVER, 'trap "" TERM'] as const;
 
@@ -153,7 +153,7 @@ describe('run', () => {
     expect(await ran).toEqual({
       code: 0,
       out: '',
-      err: `quorate: waiting: n1 has lost its lease\n${seeWhy(path)}`,
+      err: `quorate: waiting: n1 has lost its lease\n${SEE_WHY}${SOCKET_NOTE}`,
     });
   });
 
@@ -168,7 +168,7 @@ describe('run', () => {
         'quorate: waiting: anna on n3 stopped the lock a\n  → to start it again: ',
       ),
     );
-    expect(err).toContain(`quorate start --socket ${path} a\n`);
+    expect(err).toContain(`quorate start a\n${SOCKET_NOTE}`);
     expect(await runAt(path, ['--lock', 'a', '--if-free', '--', 'true'])).toEqual({
       code: 0,
       out: '',
@@ -190,7 +190,7 @@ describe('run', () => {
     expect(await ran).toEqual({
       code: 0,
       out: '',
-      err: `quorate: waiting: n2 is the leader\n${ADVICE}quorate: waiting: there is no leader\n${seeWhy(path)}`,
+      err: `quorate: waiting: n2 is the leader\n${ADVICE}quorate: waiting: there is no leader\n${SEE_WHY}${SOCKET_NOTE}`,
     });
   });
 
@@ -209,7 +209,7 @@ describe('run', () => {
     expect(code).toBe(124);
     expect(isAlive(child.pid())).toBe(false);
     expect(err).toBe(
-      `quorate: stopped 'sh', quorum was lost: n1 has lost its lease\n  → quorate events --socket ${path} --since 1h shows what happened, and quorate status --socket ${path} what to do\n`,
+      `quorate: stopped 'sh', quorum was lost: n1 has lost its lease\n  → quorate events --since 1h shows what happened, and quorate status what to do\n${SOCKET_NOTE}`,
     );
     expect(stopOutcomes.at(-1)).toBe(true);
     expect(recordEnd.mock.lastCall?.[1]).toMatchObject({ wasLost: true });
@@ -240,7 +240,7 @@ describe('run', () => {
     const { code, err } = await ran;
     expect(code).toBe(9);
     expect(err).toBe(
-      `quorate: stopped 'sh', quorum was lost: n1 has lost its lease\n  → quorate events --socket ${path} --since 1h shows what happened, and quorate status --socket ${path} what to do\nquorate: waiting: n1 has lost its lease\n${seeWhy(path)}`,
+      `quorate: stopped 'sh', quorum was lost: n1 has lost its lease\n  → quorate events --since 1h shows what happened, and quorate status what to do\n${SOCKET_NOTE}quorate: waiting: n1 has lost its lease\n${SEE_WHY}`,
     );
   });
 
@@ -252,7 +252,7 @@ describe('run', () => {
     expect(code).toBe(124);
     expect(isAlive(child.pid())).toBe(false);
     expect(err).toBe(
-      `quorate: stopped 'sh', leadership was lost: no agent answered at ${path}: there is no such file\n  → quorate events --socket ${path} --since 1h shows what happened, and quorate status --socket ${path} what to do\n`,
+      `quorate: stopped 'sh', leadership was lost: no agent answered at ${path}: there is no such file\n  → quorate events --since 1h shows what happened, and quorate status what to do\n${SOCKET_NOTE}`,
     );
   });
 
@@ -437,7 +437,7 @@ describe('run', () => {
     const { code, err } = await runAt(path, ['--leader', '--timeout', '800ms', '--', 'true']);
     expect(code).toBe(124);
     expect(err).toBe(
-      `quorate: waiting: n2 is the leader\n${ADVICE}quorate: run: timed out waiting for --leader: n2 is the leader\n  → to see why: quorate status --socket ${path} leader\n`,
+      `quorate: waiting: n2 is the leader\n${ADVICE}quorate: run: timed out waiting for --leader: n2 is the leader\n  → to see why: quorate status leader\n${SOCKET_NOTE}`,
     );
   });
 

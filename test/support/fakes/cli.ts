@@ -325,3 +325,8 @@ export function fencedStatusJson(): StatusJson {
     },
   });
 }
+
+/** What a command that was given `--socket` prints after its first suggestion, in 80 columns. */
+export const SOCKET_NOTE = `note: a suggested command needs the same --socket (or QUORATE_SOCKET), unless it
+      is meant for another host
+`;

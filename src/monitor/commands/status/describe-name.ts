@@ -6,7 +6,7 @@ import { EXIT, Failure } from '../../../cli/failure.ts';
 import { withAgent } from '../../../cli/find-agent.ts';
 import { type Io, jsonLine } from '../../../cli/output.ts';
 import type { CommandLine } from '../../../cli/parse.ts';
-import { withSocketFlag } from '../../../cli/socket-in-hints.ts';
+import { socketNote } from '../../../cli/socket-note.ts';
 import { LEADER_LOCK } from '../../../quorum/cluster-state-types.ts';
 import { readCluster, readReportsWithOutput } from '../../../services/manage/read-cluster.ts';
 import {
@@ -52,8 +52,9 @@ export async function describe(
     }));
     io.out.write(jsonLine(Object.assign({}, ...documents.toReversed())));
   } else {
-    const texts = descriptions.map((description) => descriptionText(io, description));
-    io.out.write(withSocketFlag(args.socket, texts.join('\n')));
+    const text = descriptions.map((description) => descriptionText(io, description)).join('\n');
+    io.out.write(text);
+    if (args.socket !== undefined) io.err.write(socketNote(io, text));
   }
   return EXIT.done;
 }
