@@ -25,7 +25,7 @@ import {
 } from 'node:fs';
 import { basename, join, relative } from 'node:path';
 import type { Writable } from 'node:stream';
-import { DeadlineGuard } from './deadline-guard.ts';
+import { DeadlineGuard, guardScript } from './deadline-guard.ts';
 import { KernelFence } from './kernel-fence.ts';
 
 export type ChildEnd =
@@ -161,32 +161,6 @@ function newCgroupPath(parent: string): string {
 // `run` (pid `$0`) is still its parent, and so still alive.
 const GATE_SCRIPT = `read -r _ <&3 && [ "$PPID" = "$0" ] && exec "$@" 3<&-`;
 
-// The script with which the guard kills the group. Processes can fork while others are being
-// killed, so the script makes several passes. A fork bomb may keep any program from starting, so
-// the script kills with shell builtins, and its early passes don't run `sleep`.
-//
-// After `set`, `$1` is a process's state, `$3` its Unix process group and `$4` its session.
-const KILL_SCRIPT = `[ "$cgroup" ] && echo 1 >"$cgroup/cgroup.kill"
-kill -s KILL -- "-$session"
-for pause in 0 0 0 0 0 1 1 1 1 1; do
-  living=
-  for stat in /proc/[0-9]*/stat; do
-    read -r line <"$stat" || continue
-    set -- \${line##*) }
-    [ "$4" = "$session" ] && [ "$1" != Z ] && living=yes && kill -s KILL -- "-$3"
-  done
-  [ -z "$cgroup" ] || rmdir "$cgroup"
-  [ "$living" ] || [ -d "$cgroup" ] || break
-  [ $pause = 0 ] || sleep $pause
-done`;
-
-// The kill script for a guard that runs in Node. A fork bomb may keep a shell from starting, so
-// this script first kills the cgroup and the process group from Node, and then runs `KILL_SCRIPT`.
-const NODE_KILL_SCRIPT = `const { cgroup, session } = process.env;
-try { if (cgroup) require('node:fs').writeFileSync(cgroup + '/cgroup.kill', '1'); } catch {}
-try { process.kill(-session, 'SIGKILL'); } catch {}
-require('node:child_process').spawnSync('/bin/sh', ['-c', ${JSON.stringify(KILL_SCRIPT)}], { stdio: 'ignore' });`;
-
 /** Returns a function that starts the program in a new group each time it is called. */
 export function createChildStarter(
   program: string,
@@ -305,10 +279,11 @@ class CommandGroup implements ChildGroup {
         mkdirSync(this.#cgroup);
         fenceAttached = this.#kernelFence.attach(this.#cgroup, this.#context.leaseLeftMs);
       }
+      const killScript = guardScript('kill-group.sh');
       this.#guard = new DeadlineGuard({
-        killScript: KILL_SCRIPT,
-        nodeKillScript: NODE_KILL_SCRIPT,
-        env: { session: String(pid), cgroup: this.#cgroup ?? '' },
+        killScript,
+        nodeKillScript: guardScript('kill-group.cjs'),
+        env: { session: String(pid), cgroup: this.#cgroup ?? '', killScript },
         killsAtPipeEnd: true,
         killInMs: this.#context.killInMs,
         onKill: () => {

@@ -9,7 +9,7 @@
 // takes longer than getting a lock, so we start it at the first request rather than at the grant.
 
 import { hrMs } from '../../base/boot-clock.ts';
-import { DeadlineGuard } from '../../run/deadline-guard.ts';
+import { DeadlineGuard, guardScript } from '../../run/deadline-guard.ts';
 import { LockError } from '../cluster.ts';
 
 /** What the guard needs from a lock that has `overrun: 'kill'`. */
@@ -25,19 +25,6 @@ interface KillDeadline {
   /** How long the callback will have outlived the lock by then, or null while the lock is held. */
   readonly afterLossMs: number | null;
 }
-
-// The shell script with which the guard kills us. If we have already exited, another process may
-// have our pid. So the script first checks that the pid is still that of the guard's parent. The
-// parent's pid is the second field after the name in /proc/PID/stat.
-const KILL_SCRIPT = `read -r line <"/proc/$$/stat"
-set -- \${line##*) }
-[ "\${2:-$program}" = "$program" ] && kill -s KILL "$program" && echo "$killed: $note
-  → $hint" >&3`;
-
-/** The same script in JavaScript, for hosts without a suitable shell. */
-const NODE_KILL_SCRIPT = `const { program, killed, hint } = process.env;
-if (process.ppid === Number(program)) process.kill(process.ppid, 'SIGKILL');
-console.error(killed + ': ' + note + '\\n  → ' + hint);`;
 
 /**
  * The text that the guard prints. We pass it in the environment rather than in the script, so that
@@ -60,8 +47,8 @@ class ProcessGuard {
   /** Starts the guard, unless we already have one. */
   start(): void {
     this.#guard ??= new DeadlineGuard({
-      killScript: KILL_SCRIPT,
-      nodeKillScript: NODE_KILL_SCRIPT,
+      killScript: guardScript('kill-parent.sh'),
+      nodeKillScript: guardScript('kill-parent.cjs'),
       env: { program: String(process.pid), ...MESSAGES },
       // Don't kill the process when the pipe to the guard closes. That also happens if only this
       // worker thread exits. The thread's callbacks stop with it, so the other threads may keep

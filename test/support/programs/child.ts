@@ -8,6 +8,7 @@ import { chmodSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { onTestFinished } from 'vitest';
+import { embeddedScripts } from '../../../scripts/setup.mjs';
 import { root } from '../root.ts';
 
 /**
@@ -31,9 +32,7 @@ export async function bundleChild(name: string, dir: string): Promise<string> {
     define: {
       PACKAGE_VERSION: '"0.0.0"',
       MANUAL_PAGES: '{}',
-      KERNEL_FENCE: JSON.stringify(
-        readFileSync(new URL('../../../src/run/kernel-fence.pl', import.meta.url), 'utf8'),
-      ),
+      ...embeddedScripts(),
     },
   });
   chmodSync(dir, 0o755);
