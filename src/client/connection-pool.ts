@@ -2,8 +2,8 @@
 // or another right to run work. Here, each such grant is called a *lease*.
 //
 // Taking and releasing a lock is two requests, and accepting a connection costs the agent more than
-// answering a request. The agent also accepts only one connection per turn of its event loop. If
-// each lock request needed a new connection, the requests would arrive one by one, and the agent
+// answering a request. The agent also accepts only one connection per iteration of its event loop.
+// If each lock request needed a new connection, the requests would arrive one by one, and the agent
 // could combine fewer of them into one decision of the voters.
 //
 // A lease still has a connection to itself for as long as the lease lasts. When a program dies, its

@@ -1,10 +1,10 @@
 // Tracks who is still absent from one *roll call*, in which the agents jointly find out who is
-// alive. This file picks the members to call in each *turn* (one probe timeout), and roll-call.ts
+// alive. This file picks the members to call in each *wave* (one probe timeout), and roll-call.ts
 // sends the calls. Read that file first.
 //
 // A member is *absent* until we learn that it has answered us or another agent, and *present* from
-// then on. In each turn we call a few absent members to see whether they answer. We also ask a few
-// present members for their *roll*, the list of those that they know to be present. A turn is
+// then on. In each wave we call a few absent members to see whether they answer. We also ask a few
+// present members for their *roll*, the list of those that they know to be present. A wave is
 // *quiet* if no absent member turns up in it.
 
 import type { Incarnation } from '../../base/pure/hash.ts';
@@ -17,24 +17,24 @@ import { LIST_LIMITS, type ShortId, shortIdOf } from '../messages.ts';
 import { IdTable } from './id-table.ts';
 
 /**
- * How many calls an absent member should get per turn, from all agents together. If every agent
+ * How many calls an absent member should get per wave, from all agents together. If every agent
  * called it, a slow host would be swamped. Agents pick at random, so a member is still skipped in
- * one turn out of twenty.
+ * one wave out of twenty.
  */
 export const TRIES_PER_ABSENT = 3;
-/** Per turn, we call at most this many absent members, and at most this many present ones. */
+/** Per wave, we call at most this many absent members, and at most this many present ones. */
 const CALLS_MAX = 8;
 const CALL_LIMIT_BY_SIZE = { base: 2, perMember: 1 / 75 };
-/** We try to ask our peers about every absent member within this many turns. */
-const TURNS_PER_SWEEP = 2;
+/** We try to ask our peers about every absent member within this many waves. */
+const WAVES_PER_SWEEP = 2;
 /**
- * How many quiet turns in a row end the roll call:
- * - `withRoll` counts only the turns in which a peer sent us its roll.
- * - `total` counts every turn. It's higher, since turns without a roll may just mean packet loss.
+ * How many quiet waves in a row end the roll call:
+ * - `withRoll` counts only the waves in which a peer sent us its roll.
+ * - `total` counts every wave. It's higher, since waves without a roll may just mean packet loss.
  * - `allPresent` applies if nobody is absent. It gives slower hosts time to finish the roll call
  *   before we resume ordinary probes.
  */
-const QUIET_TURNS = { withRoll: 6, total: 17, allPresent: 3 };
+const QUIET_WAVES = { withRoll: 6, total: 17, allPresent: 3 };
 
 export interface PlannedCall {
   readonly to: Incarnation;
@@ -60,10 +60,10 @@ export class Attendance {
   readonly #absentLive: IndexRotation;
   readonly #absentSuspects: IndexRotation;
   #peerWithLongerRoll: Incarnation | null = null;
-  #turnCount = 0;
-  /** The quiet turns since we last found an absent member (see `QUIET_TURNS`). */
-  #quietTurns = { withRoll: 0, total: 0 };
-  #lastTurnWithRoll = 0;
+  #waveCount = 0;
+  /** The quiet waves since we last found an absent member (see `QUIET_WAVES`). */
+  #quietWaves = { withRoll: 0, total: 0 };
+  #lastWaveWithRoll = 0;
 
   constructor(list: MemberList, random: Random) {
     this.#random = random;
@@ -96,25 +96,25 @@ export class Attendance {
 
   /** Whether every member is present, and slower hosts have had time to finish too. */
   get isComplete(): boolean {
-    return this.#absent.size === 0 && this.#quietTurns.total >= QUIET_TURNS.allPresent;
+    return this.#absent.size === 0 && this.#quietWaves.total >= QUIET_WAVES.allPresent;
   }
 
-  get #hasEnoughQuietTurns(): boolean {
-    const { withRoll, total } = this.#quietTurns;
-    return withRoll >= QUIET_TURNS.withRoll || total >= QUIET_TURNS.total;
+  get #hasEnoughQuietWaves(): boolean {
+    const { withRoll, total } = this.#quietWaves;
+    return withRoll >= QUIET_WAVES.withRoll || total >= QUIET_WAVES.total;
   }
 
   /**
-   * Whether to give up on the absent members. We give up after enough quiet turns, or after a long
+   * Whether to give up on the absent members. We give up after enough quiet waves, or after a long
    * search if the present members are too few to call all the absent ones. In a tiny minority,
-   * random calls keep turning up one more of its hosts, and each find resets the quiet turns.
+   * random calls keep turning up one more of its hosts, and each find resets the quiet waves.
    * Without the second rule, that minority would be slow to learn that it is cut off.
    */
   get isExhausted(): boolean {
-    const possibleCalls = (1 + this.#presentCount) * CALLS_MAX * QUIET_TURNS.withRoll;
+    const possibleCalls = (1 + this.#presentCount) * CALLS_MAX * QUIET_WAVES.withRoll;
     return (
-      this.#hasEnoughQuietTurns ||
-      (this.#turnCount >= QUIET_TURNS.total && possibleCalls < this.#absentLive.size)
+      this.#hasEnoughQuietWaves ||
+      (this.#waveCount >= QUIET_WAVES.total && possibleCalls < this.#absentLive.size)
     );
   }
 
@@ -138,12 +138,12 @@ export class Attendance {
   }
 
   /**
-   * Notes that a peer has sent us its roll, and counts this turn as quiet for now. Call this before
+   * Notes that a peer has sent us its roll, and counts this wave as quiet for now. Call this before
    * `markPresent`, which resets the count if the roll has somebody new.
    */
   observeRoll(): void {
-    if (this.#lastTurnWithRoll < this.#turnCount) this.#quietTurns.withRoll += 1;
-    this.#lastTurnWithRoll = this.#turnCount;
+    if (this.#lastWaveWithRoll < this.#waveCount) this.#quietWaves.withRoll += 1;
+    this.#lastWaveWithRoll = this.#waveCount;
   }
 
   /** Marks a member as present. Returns its incarnation if it was absent until now. */
@@ -155,7 +155,7 @@ export class Attendance {
     this.#absentHeardFrom.delete(index);
     this.#absentLive.delete(index);
     this.#absentSuspects.delete(index);
-    this.#quietTurns = { withRoll: 0, total: 0 };
+    this.#quietWaves = { withRoll: 0, total: 0 };
     return this.#incarnationAt(index);
   }
 
@@ -169,17 +169,17 @@ export class Attendance {
   }
 
   /**
-   * Notes that the caller's roll is longer than ours, so that we ask for it in the next turn. The
+   * Notes that the caller's roll is longer than ours, so that we ask for it in the next wave. The
    * caller may be the only host that reaches the rest of the fleet.
    */
   observeLongerRoll(caller: Member): void {
     this.#peerWithLongerRoll = caller.incarnation;
   }
 
-  /** Begins a new turn, and returns the calls to make in it. */
-  nextTurn(): PlannedCall[] {
-    this.#turnCount += 1;
-    this.#quietTurns.total += 1;
+  /** Begins a new wave, and returns the calls to make in it. */
+  nextWave(): PlannedCall[] {
+    this.#waveCount += 1;
+    this.#quietWaves.total += 1;
     if (this.#absent.size === 0) return [];
     return [
       ...this.#pickAbsent().map((index) => ({ to: this.#incarnationAt(index), wanted: [] })),
@@ -193,15 +193,15 @@ export class Attendance {
 
   #pickAbsent(): number[] {
     const limit = Math.min(
-      callLimitByTurn(this.#turnCount, this.#quietTurns.total),
+      callLimitByWave(this.#waveCount, this.#quietWaves.total),
       callLimitBySize(this.#members.size),
       CALLS_MAX,
     );
     const indexes = new Set(this.#absentHeardFrom.next(limit / 2));
     for (const index of indexes) this.#absentHeardFrom.delete(index);
-    // After enough quiet turns, we are only waiting for late answers from distant hosts. So we call
+    // After enough quiet waves, we are only waiting for late answers from distant hosts. So we call
     // only the absent members that have sent us a packet.
-    if (this.#hasEnoughQuietTurns) return [...indexes];
+    if (this.#hasEnoughQuietWaves) return [...indexes];
     for (const candidates of [this.#absentLive, this.#absentSuspects]) {
       // We and the present members each make an equal share of the calls, rounded at random.
       const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#presentCount);
@@ -213,7 +213,7 @@ export class Attendance {
 
   /** Picks the present members whose rolls we ask for. We pick more if many are absent. */
   #pickPresent(): Incarnation[] {
-    const count = 1 + Math.floor(this.#absent.size / LIST_LIMITS.shortIdsMax / TURNS_PER_SWEEP);
+    const count = 1 + Math.floor(this.#absent.size / LIST_LIMITS.shortIdsMax / WAVES_PER_SWEEP);
     const present = this.#present.subarray(0, this.#presentCount);
     const indexes = this.#random.sample(present, Math.min(count, CALLS_MAX));
     const peers = indexes.map((index) => this.#incarnationAt(index));
@@ -225,15 +225,15 @@ export class Attendance {
 
 /**
  * Returns a limit on our calls to absent members, which starts at two and grows with each quiet
- * turn. Few calls suffice at first: nearly everybody is absent, so almost any call finds somebody.
+ * wave. Few calls suffice at first: nearly everybody is absent, so almost any call finds somebody.
  */
-function callLimitByTurn(turnCount: number, quietTurns: number): number {
-  return Math.ceil(turnCount / 2) * quietTurns + 1;
+function callLimitByWave(waveCount: number, quietWaves: number): number {
+  return Math.ceil(waveCount / 2) * quietWaves + 1;
 }
 
 /**
  * Returns a limit that keeps our calls few in a small cluster. Under overload, late answers make
- * turns look quiet. `callLimitByTurn` alone would then allow more calls, and add to the load.
+ * waves look quiet. `callLimitByWave` alone would then allow more calls, and add to the load.
  */
 function callLimitBySize(memberCount: number): number {
   return CALL_LIMIT_BY_SIZE.base + Math.floor(CALL_LIMIT_BY_SIZE.perMember * memberCount);

@@ -101,7 +101,7 @@ export class FailureDetector {
     this.#byState = { queued: list.newSet(), probing: new Set(), deferred: new Set() };
     this.#listeningSince = now;
     this.rollCall = new RollCall(self, list, random, {
-      turnMs: () => this.#probeTimeouts.timeoutMs([]),
+      waveMs: () => this.#probeTimeouts.timeoutMs([]),
       onPresent: (member, since, at) => this.#observePresent(member, since, at),
       onAbsentBatch: (absent, at) => this.#observeAbsentBatch(absent, at),
       onEnd: (absent, at) => this.#observeRollCallEnd(absent, at),

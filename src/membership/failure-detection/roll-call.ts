@@ -7,11 +7,11 @@
 // *roll*, the members that have answered somebody. That stays true however the network is split.
 //
 // 1. An agent whose probes back up starts with an empty roll. So does everybody that it calls.
-// 2. In each *turn*, which lasts one probe timeout, we call a few members. Each answers with ids
+// 2. In each *wave*, which lasts one probe timeout, we call a few members. Each answers with ids
 //    from its roll. We add those and the member itself to our roll, so rolls grow exponentially. A
 //    host that can't both receive and send never answers, so it gets on nobody's roll.
 // 3. Some calls go to members that are *absent*, or not yet on our roll. Each of them gets about
-//    three calls per turn from all agents together. So a turn in which no absent member answers is
+//    three calls per wave from all agents together. So a wave in which no absent member answers is
 //    like a missed probe for each of them.
 //
 // Nobody coordinates this. Many agents start at about the same time, and their rolls merge.
@@ -58,7 +58,7 @@ const ABSENT_BATCH_SIZE = 512;
 /** The failure detector's callbacks. */
 interface RollCallListener {
   /** How long to wait for answers. */
-  turnMs(): number;
+  waveMs(): number;
   /** Reports that the member answered somebody at `since` or later. */
   onPresent(member: Member, since: number, now: MonotonicMs): void;
   /** Reports some absent members ahead of `onEnd`, if there are too many for one step. */
@@ -73,7 +73,7 @@ interface RunningRollCall {
    */
   readonly firstCounter: number;
   readonly attendance: Attendance;
-  nextTurnAt: MonotonicMs;
+  nextWaveAt: MonotonicMs;
   /** Whether we have stopped calling, and are reporting the absent members. */
   isEnding: boolean;
   /**
@@ -112,7 +112,7 @@ export class RollCall {
   }
 
   get nextAt(): MonotonicMs {
-    return this.#running?.nextTurnAt ?? NEVER;
+    return this.#running?.nextWaveAt ?? NEVER;
   }
 
   /** `SKEW_MS`, scaled to the timing profile. */
@@ -128,17 +128,17 @@ export class RollCall {
     if (!this.isRunning) this.#join(this.#random.uint32(), now, now);
   }
 
-  /** Takes the next turn if it is due, or ends the roll call. */
+  /** Sends the next wave if it is due, or ends the roll call. */
   tick(step: GossipStep): void {
     const running = this.#running;
-    if (running === null || step.now < running.nextTurnAt) return;
+    if (running === null || step.now < running.nextWaveAt) return;
     const { attendance, next } = running;
     const shouldGiveUp =
       attendance.isExhausted && step.now - this.#rollBeganAt >= this.#searchMsMin;
     // We end early if all are present. A host with a loose cable starts a roll call each time that
     // it reconnects, so that case must be cheap.
     running.isEnding ||= shouldGiveUp || attendance.isComplete;
-    if (!running.isEnding) return this.#takeTurn(running, step);
+    if (!running.isEnding) return this.#sendWave(running, step);
     if (attendance.newlyAbsentCount > ABSENT_BATCH_SIZE) return;
 
     this.#running = null;
@@ -243,21 +243,21 @@ export class RollCall {
     this.#running = {
       firstCounter: this.#self.counterAt(now),
       attendance,
-      nextTurnAt: now,
+      nextWaveAt: now,
       isEnding: false,
     };
   }
 
-  #takeTurn(running: RunningRollCall, step: GossipStep): void {
+  #sendWave(running: RunningRollCall, step: GossipStep): void {
     const call = {
       id: this.#joinedRollCallIds[0]!,
       ageMs: step.now - this.#rollBeganAt,
       rollSize: this.#roll.size,
     };
-    for (const { to, wanted } of running.attendance.nextTurn()) {
+    for (const { to, wanted } of running.attendance.nextWave()) {
       const address = this.#list.get(to)?.info.address;
       if (address !== undefined) step.send([address], { kind: 'call', ...call, wanted });
     }
-    running.nextTurnAt = asMonotonic(step.now + this.#listener.turnMs());
+    running.nextWaveAt = asMonotonic(step.now + this.#listener.waveMs());
   }
 }

@@ -9,7 +9,7 @@ import type { MemberInfo } from '../messages.ts';
 export type ProbeState =
   /** We have no reason to probe it. */
   | 'idle'
-  /** The probe is waiting its turn. */
+  /** The probe is waiting in the queue. */
   | 'queued'
   /** We are waiting for an answer. After a miss, we retry a live member, but not a suspect. */
   | 'probing'

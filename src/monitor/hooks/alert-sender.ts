@@ -113,7 +113,7 @@ export class AlertSender {
     return this.#state;
   }
 
-  /** Handles one poll, and runs the hook if a message is due and it is our turn. */
+  /** Handles one poll, and runs the hook if a message is due and our wait is over. */
   update(hook: HookOptions, situation: Situation): void {
     if (this.#state.kind === 'failing') this.#lastFailingAtMs = situation.nowMs;
     const comparison = this.#exchangeAndCompare(this.#withoutStaleHookFailures(situation));

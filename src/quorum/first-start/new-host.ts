@@ -23,8 +23,8 @@ export const REJOINING = 'rejoining';
  * of a lease each). That gives the new hosts time to hear each other.
  */
 const LISTEN_INTERVALS = 1;
-/** Hosts take turns in the order of their ids. Each turn lasts this many base intervals. */
-const TURN_INTERVALS = 4;
+/** A host waits this many base intervals for each host with a lower id to create the cluster. */
+const STAGGER_INTERVALS = 4;
 
 interface SeedAnswer {
   readonly sender: Incarnation;
@@ -55,7 +55,7 @@ export class NewHost {
     this.#list = list;
   }
 
-  /** When it's our turn to create the cluster. NEVER while we may not create one. */
+  /** When we are due to create the cluster. NEVER while we may not create one. */
   get createAt(): MonotonicMs {
     return this.#createAt;
   }
@@ -78,7 +78,7 @@ export class NewHost {
   }
 
   /** Updates `createAt`. If that time has come, returns the new cluster's first voters. */
-  checkTurn(now: MonotonicMs): readonly Voter[] | null {
+  checkCreation(now: MonotonicMs): readonly Voter[] | null {
     const verdict = this.#verdict(now);
     if (verdict.kind !== 'create') {
       this.#allowedSince = null;
@@ -86,7 +86,7 @@ export class NewHost {
       return null;
     }
     this.#allowedSince ??= now;
-    const intervals = LISTEN_INTERVALS + verdict.turn * TURN_INTERVALS;
+    const intervals = LISTEN_INTERVALS + verdict.rank * STAGGER_INTERVALS;
     this.#createAt = asMonotonic(
       this.#allowedSince + intervals * this.#list.timings.baseIntervalMs,
     );
@@ -94,7 +94,9 @@ export class NewHost {
     return verdict.founders.map(({ id, info }) => ({ id, name: info.name }));
   }
 
-  /** Returns what keeps us from creating a cluster, or null if we only have to wait our turn. */
+  /**
+   * Returns what keeps us from creating a cluster, or null if we only have to wait for `createAt`.
+   */
   waitsFor(now: MonotonicMs): FirstStartWait | null {
     const verdict = this.#verdict(now);
     return verdict.kind === 'create' ? null : verdict;

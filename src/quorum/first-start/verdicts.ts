@@ -65,8 +65,8 @@ export interface NewHostFacts {
 }
 
 export type NewHostVerdict =
-  /** `turn` is our place in the line of hosts that may create the cluster. The first is 0. */
-  | { readonly kind: 'create'; readonly founders: readonly Host[]; readonly turn: number }
+  /** `rank` is our place in the line of hosts that may create the cluster. The first is 0. */
+  | { readonly kind: 'create'; readonly founders: readonly Host[]; readonly rank: number }
   | FirstStartWait;
 
 /** Decides whether a host without a cluster may create one, or else what it is waiting for. */
@@ -109,8 +109,8 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
 
   // Candidates take turns in the order of their ids. Each may pick different founders, so we take
   // our rank among all candidates, rather than among our own founders.
-  const turn = Math.min(candidates.filter(({ id }) => id < self.id).length, founders.length);
-  return { kind: 'create', founders, turn };
+  const rank = Math.min(candidates.filter(({ id }) => id < self.id).length, founders.length);
+  return { kind: 'create', founders, rank };
 }
 
 /**

@@ -3,7 +3,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import type { NewEvent } from '../../../src/agent/events/event-log.ts';
-import { EVENTS_PER_TURN, EventRecorder } from '../../../src/agent/events/event-recorder.ts';
+import { EVENTS_PER_ITERATION, EventRecorder } from '../../../src/agent/events/event-recorder.ts';
 import { LockHistory } from '../../../src/agent/events/lock-history.ts';
 import type { Logger } from '../../../src/agent/log/log.ts';
 
@@ -64,9 +64,9 @@ describe('a mass change', () => {
 
   test('is logged a slice at a time', async () => {
     const { logged } = recordAll();
-    expect(logged).toHaveLength(EVENTS_PER_TURN);
+    expect(logged).toHaveLength(EVENTS_PER_ITERATION);
     await nextTurn();
-    expect(logged).toHaveLength(2 * EVENTS_PER_TURN);
+    expect(logged).toHaveLength(2 * EVENTS_PER_ITERATION);
   });
 
   test('is not overtaken by a later event', async () => {
