@@ -1,5 +1,5 @@
 // Starts the command of `quorate run`, and tracks its *group*: the command and all its descendants.
-// None of them may outlive the lease, no matter what gets killed or when. workload-supervisor.ts
+// None of them may outlive the lease, no matter what gets killed or when. workload-runner.ts
 // decides when they have to end.
 //
 // If `run` itself is stopped or killed, it can't enforce the deadline. So a separate *guard*
@@ -32,7 +32,7 @@ export type ChildEnd =
   | { readonly kind: 'exit'; readonly code: number }
   | { readonly kind: 'signal'; readonly signal: NodeJS.Signals };
 
-/** The processes of a workload, as its supervisor controls them. Services implement this too. */
+/** The processes of a workload, as its runner controls them. Services implement this too. */
 export interface ChildGroup {
   /**
    * SIGTERM asks the workload to stop, and SIGKILL kills it. What other signals do depends on the
@@ -56,7 +56,7 @@ export interface ChildGroup {
   release(): void;
 }
 
-/** What a workload knows about its lease, and how it reports to its supervisor. */
+/** What a workload knows about its lease, and how it reports to its runner. */
 export interface WorkloadContext {
   /** The time until every process must get SIGKILL, even if `run` is stopped or killed. */
   readonly killInMs: () => number;
@@ -75,7 +75,7 @@ export interface WorkloadContext {
   /** Called if the command could not be started. */
   readonly onFailure: (reason: string) => void;
   /**
-   * Called if the supervisor should give up. Either the guard has failed, or `run` missed the
+   * Called if the runner should give up. Either the guard has failed, or `run` missed the
    * deadline and the guard had to kill the command.
    */
   readonly onUnguarded: (reason: string) => void;
@@ -266,7 +266,7 @@ class CommandGroup implements ChildGroup {
     this.#kernelFence = kernelFence;
     this.#context = context;
     try {
-      // `detached` calls setsid, so Ctrl-C only reaches the supervisor, which forwards it.
+      // `detached` calls setsid, so Ctrl-C only reaches the runner, which forwards it.
       this.#child = spawn(file, args, {
         stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
         detached: true,
@@ -343,7 +343,7 @@ class CommandGroup implements ChildGroup {
         process.kill(-processGroup, name);
       } catch {
         // The process group is empty, or belongs to another user. We can ignore both cases here,
-        // because the supervisor learns of any survivor from `isGone`.
+        // because the runner learns of any survivor from `isGone`.
       }
     }
   }

@@ -24,7 +24,7 @@ export type RunResult =
 
 export type Stopped = Extract<RunResult, { kind: 'stopped' }>;
 
-/** What has happened to the work so far. The supervisor fills this in for `finalResult`. */
+/** What has happened to the work so far. The runner fills this in for `finalResult`. */
 export interface WorkEndState {
   /** How and when the command's main process ended. Its other processes may still be running. */
   exit: { readonly end: ChildEnd; readonly at: Instant } | null;

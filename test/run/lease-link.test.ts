@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { HOST_CLOCKS } from '../../src/run/deadline.ts';
 import { LeaseLink } from '../../src/run/lease-link.ts';
-import { WorkloadSupervisor } from '../../src/run/workload-supervisor.ts';
+import { WorkloadRunner } from '../../src/run/workload-runner.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
 const TERMS = { client: 'c1', leaseMs: 3000, stopMs: 1000, node: 'n1' };
@@ -36,7 +36,7 @@ test('a command does not start after the agent has been told that nothing is run
   const held: unknown[] = [];
   const link = new LeaseLink({
     options: { scope: 'quorate', lock: null },
-    supervisor: new WorkloadSupervisor({
+    runner: new WorkloadRunner({
       clocks: HOST_CLOCKS,
       after: () => () => {},
       kind: 'command',

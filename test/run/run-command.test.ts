@@ -106,8 +106,8 @@ function processesWith(word: string): number[] {
     });
 }
 
-function guardOf(supervisor: ChildProcess): number | undefined {
-  return processesWith('guard').find((pid) => childrenOf(supervisor.pid).includes(pid));
+function guardOf(runner: ChildProcess): number | undefined {
+  return processesWith('guard').find((pid) => childrenOf(runner.pid).includes(pid));
 }
 
 let sleepCount = 0;
@@ -587,7 +587,7 @@ test.each(CONTAINMENTS)(
 
 describe.each(
   GUARD_SHELLS.flatMap((shell) => CONTAINMENTS.map((containment) => ({ ...containment, shell }))),
-)('a supervisor that is killed, $where and with $shell,', { tags: 'slow' }, ({ user, shell }) => {
+)('a runner that is killed, $where and with $shell,', { tags: 'slow' }, ({ user, shell }) => {
   const startRun = (path: string, ...words: string[]) => startRunAs(user, shell, path, ...words);
 
   test('kills its command with all child processes', async () => {
@@ -595,7 +595,7 @@ describe.each(
     const other = uniqueSleepSeconds();
     // `timeout` starts its own process group.
     const { path } = await agentWith();
-    const supervisor = startRun(
+    const runner = startRun(
       path,
       'sh',
       '-c',
@@ -603,7 +603,7 @@ describe.each(
     );
     await until(() => [direct, other].every((mark) => processesWith(mark).length > 0), 'both run');
 
-    supervisor.kill('SIGKILL');
+    runner.kill('SIGKILL');
     await until(
       () => [direct, other].every((mark) => processesWith(mark).length === 0),
       'both are gone',
@@ -613,26 +613,21 @@ describe.each(
   test('kills its command even if no process can be started any more', async () => {
     const mark = uniqueSleepSeconds();
     const { path } = await agentWith();
-    const supervisor = startRun(path, 'sh', '-c', `sleep ${mark} & wait`);
+    const runner = startRun(path, 'sh', '-c', `sleep ${mark} & wait`);
     await until(() => processesWith(mark).length > 0, 'it runs');
     // This limit doesn't bind root.
-    execFileSync('prlimit', ['--nproc=0', `--pid=${guardOf(supervisor)}`], asUser(user));
-    supervisor.kill('SIGKILL');
+    execFileSync('prlimit', ['--nproc=0', `--pid=${guardOf(runner)}`], asUser(user));
+    runner.kill('SIGKILL');
     await until(() => processesWith(mark).length === 0, 'it is gone');
   });
 
   test('or merely paused, has its command ended along with the lease', async () => {
     const mark = uniqueSleepSeconds();
     const { path, agent, fence } = await agentWith();
-    const supervisor = startRun(
-      path,
-      'sh',
-      '-c',
-      `trap "" TERM; sleep ${mark} & wait; sleep ${mark}`,
-    );
+    const runner = startRun(path, 'sh', '-c', `trap "" TERM; sleep ${mark} & wait; sleep ${mark}`);
     await until(() => processesWith(mark).length > 0, 'it runs');
 
-    supervisor.kill('SIGSTOP');
+    runner.kill('SIGSTOP');
     await until(
       () => processesWith(mark).length === 0,
       'it is gone, and nobody else may have begun',
@@ -641,12 +636,12 @@ describe.each(
     expect(agent.leases.runningCount).toBe(1);
 
     fence();
-    supervisor.kill('SIGCONT');
+    runner.kill('SIGCONT');
     await until(
       () => agent.leases.runningCount === 0,
       'it says that its command is dead, and waits for its next turn',
     );
-    expect(supervisor.exitCode).toBe(null);
+    expect(runner.exitCode).toBe(null);
   });
 
   test('at any point during startup leaves no process behind', {
@@ -656,20 +651,20 @@ describe.each(
     const mark = uniqueSleepSeconds();
     for (let round = 0; round < KILLS; round++) {
       const { path, agent, lease } = await agentWith({ remainingMs: 0, state: 'fenced' });
-      const supervisor = startRun(path, 'sleep', mark);
+      const runner = startRun(path, 'sleep', mark);
       await until(() => agent.leases.clientCount === 1, 'it waits');
 
-      const earlier = childrenOf(supervisor.pid);
+      const earlier = childrenOf(runner.pid);
       Object.assign(lease, { remainingMs: 500, state: 'quorate' });
       agent.leases.reevaluate();
       // `run` starts two processes. Each round kills it a little later.
       const next = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-      while (childrenOf(supervisor.pid).length <= earlier.length + (round % 2)) await next();
+      while (childrenOf(runner.pid).length <= earlier.length + (round % 2)) await next();
       const killAtMs = performance.now() + round / 5;
       while (performance.now() < killAtMs) await next();
-      supervisor.kill('SIGKILL');
-      await waitForExit(supervisor);
+      runner.kill('SIGKILL');
+      await waitForExit(runner);
     }
 
     await until(() => processesWith(mark).length === 0, 'nothing is left of any');
@@ -679,11 +674,11 @@ describe.each(
     const mark = uniqueSleepSeconds();
     const { path, agent } = await agentWith();
     // As a word of its own, the mark would also match `run`, before anything has started.
-    const supervisor = startRun(path, 'sh', '-c', `exec sleep ${mark}`);
+    const runner = startRun(path, 'sh', '-c', `exec sleep ${mark}`);
     await until(() => processesWith(mark).length > 0, 'it runs');
 
     const [first] = processesWith(mark);
-    const guard = guardOf(supervisor)!;
+    const guard = guardOf(runner)!;
     // A guard that is stopped before it has read its deadline would start counting when it wakes.
     await until(() => isSleeping(guard), 'the guard waits');
 
@@ -693,7 +688,7 @@ describe.each(
 
     process.kill(guard, 'SIGCONT');
     await until(() => processesWith(mark).some((pid) => pid !== first), 'it runs again');
-    expect(supervisor.exitCode).toBeNull();
+    expect(runner.exitCode).toBeNull();
     expect(agent.leases.clientCount).toBe(1);
   });
 
@@ -701,17 +696,17 @@ describe.each(
     // Only the guard knows the processes that the command starts.
     const mark = uniqueSleepSeconds();
     const { path } = await agentWith();
-    const supervisor = startRun(path, 'sh', '-c', `sleep ${mark} & wait`);
+    const runner = startRun(path, 'sh', '-c', `sleep ${mark} & wait`);
     await until(() => processesWith(mark).length > 0, 'it runs');
-    await until(() => guardOf(supervisor) !== undefined, 'it is guarded');
-    const first = guardOf(supervisor) ?? Number.NaN;
+    await until(() => guardOf(runner) !== undefined, 'it is guarded');
+    const first = guardOf(runner) ?? Number.NaN;
     // Someone who kills every process named quorate, or node, must not kill the guard.
     expect(readFileSync(`/proc/${first}/comm`, 'latin1')).not.toContain('node');
     expect(readFileSync(`/proc/${first}/cmdline`, 'latin1')).not.toContain('quorate');
 
     process.kill(first, 'SIGKILL');
-    await until(() => ![first, undefined].includes(guardOf(supervisor)), 'another one is there');
-    supervisor.kill('SIGKILL');
+    await until(() => ![first, undefined].includes(guardOf(runner)), 'another one is there');
+    runner.kill('SIGKILL');
     await until(() => processesWith(mark).length === 0, 'it is gone');
   });
 });
@@ -734,32 +729,32 @@ test.each(GUARD_SHELLS)(
       `trap 'echo >>${mayEnd}.asked' TERM`,
     );
     const env = { ...process.env, PATH: pathWithShell(shell) };
-    const supervisor = startChild(
+    const runner = startChild(
       cliPath,
       ['run', '--quorate', '--socket', path, '--', ...child.words],
       { stdio: 'ignore', env },
     );
     await until(() => existsSync(child.pidFile), 'it runs');
 
-    signalTree(supervisor.pid!, 'SIGTERM');
+    signalTree(runner.pid!, 'SIGTERM');
     await until(() => existsSync(`${mayEnd}.asked`), 'it shuts down');
     const earlierCount = renewedCount;
     await until(() => renewedCount > earlierCount + 10, 'its lease is renewed');
     expect(readFileSync(`${mayEnd}.asked`, 'utf8')).toBe('\n');
 
     writeFileSync(mayEnd, '');
-    expect(await waitForExit(supervisor)).toBe(7);
+    expect(await waitForExit(runner)).toBe(7);
   },
 );
 
 test('a waiting run exits immediately on TERM', async () => {
   const { path, agent } = await agentWith({ remainingMs: 0 });
-  const supervisor = startChild(
+  const runner = startChild(
     cliPath,
     ['run', '--quorate', '--timeout', '600h', '--socket', path, '--', 'true'],
     { stdio: 'ignore' },
   );
   await until(() => agent.leases.clientCount === 1, 'it has registered');
-  supervisor.kill('SIGTERM');
-  expect(await waitForExit(supervisor)).toBe(143);
+  runner.kill('SIGTERM');
+  expect(await waitForExit(runner)).toBe(143);
 });

@@ -11,7 +11,7 @@ import type { LeaseMessageJson } from '../../../src/api-types.ts';
 import type { Period } from '../../../src/jobs/period.ts';
 import { type Clocks, instantOf } from '../../../src/run/deadline.ts';
 import type { HolderInput, LinkEffect, RenewalResult } from '../../../src/run/lease-holder.ts';
-import type { GrantedLease } from '../../../src/run/workload-supervisor.ts';
+import type { GrantedLease } from '../../../src/run/workload-runner.ts';
 import type { Child, ClientDependencies } from './client.ts';
 import type { Host } from './host.ts';
 import type { AgentProcess } from './process.ts';

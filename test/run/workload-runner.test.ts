@@ -5,7 +5,7 @@ import type { LeaseHeldJson } from '../../src/api-types.ts';
 import type { WorkloadContext } from '../../src/run/child-group.ts';
 import { type Instant, instantOf } from '../../src/run/deadline.ts';
 import type { RunResult } from '../../src/run/workload-result.ts';
-import { WorkloadSupervisor } from '../../src/run/workload-supervisor.ts';
+import { WorkloadRunner } from '../../src/run/workload-runner.ts';
 import { ManualTime } from '../support/fakes/manual-time.ts';
 
 const LEASE: LeaseHeldJson = {
@@ -86,7 +86,7 @@ function setup({ kind = 'command', graceMs = null, orReboot = false }: Options =
   const groups: FakeGroup[] = [];
   const results: RunResult[] = [];
   const stuck: true[] = [];
-  const supervisor = new WorkloadSupervisor({
+  const runner = new WorkloadRunner({
     kind,
     clocks: time,
     after: time.after,
@@ -102,46 +102,46 @@ function setup({ kind = 'command', graceMs = null, orReboot = false }: Options =
     onResult: (result) => results.push(result),
   });
   const now = (): Instant => instantOf(time);
-  return { time, supervisor, groups, results, stuck, now, group: () => groups[0] as FakeGroup };
+  return { time, runner, groups, results, stuck, now, group: () => groups[0] as FakeGroup };
 }
 
 /** The agent announces the lease, and answers the renewal that was sent at `sentAt`. */
-function renew(supervisor: WorkloadSupervisor, message: LeaseHeldJson, sentAt: Instant): void {
-  supervisor.step({ kind: 'message', message });
-  supervisor.step({ kind: 'renewed', client: 'c1', result: { kind: 'answer', message, sentAt } });
+function renew(runner: WorkloadRunner, message: LeaseHeldJson, sentAt: Instant): void {
+  runner.step({ kind: 'message', message });
+  runner.step({ kind: 'renewed', client: 'c1', result: { kind: 'answer', message, sentAt } });
 }
 
-function revoke(supervisor: WorkloadSupervisor, reason: string): void {
-  supervisor.step({
+function revoke(runner: WorkloadRunner, reason: string): void {
+  runner.step({
     kind: 'message',
     message: { ...LEASE, type: 'revoke', remainingMs: 0, reason },
   });
 }
 
-function leaveUnanswered(supervisor: WorkloadSupervisor, reason: string): void {
-  supervisor.step({ kind: 'renewed', client: 'c1', result: { kind: 'silence', reason } });
+function leaveUnanswered(runner: WorkloadRunner, reason: string): void {
+  runner.step({ kind: 'renewed', client: 'c1', result: { kind: 'silence', reason } });
 }
 
 function running(options: Options = {}) {
   const fixture = setup(options);
-  renew(fixture.supervisor, LEASE, fixture.now());
+  renew(fixture.runner, LEASE, fixture.now());
   return fixture;
 }
 
 describe('the command', () => {
   test('is started once when there is a lease', () => {
-    const { supervisor, groups, now } = setup();
+    const { runner, groups, now } = setup();
     expect(groups).toHaveLength(0);
-    renew(supervisor, LEASE, now());
-    renew(supervisor, LEASE, now());
+    renew(runner, LEASE, now());
+    renew(runner, LEASE, now());
     expect(groups).toHaveLength(1);
   });
 
   test('is not started if the answer arrives after the end of the lease', () => {
-    const { supervisor, groups, now, time } = setup();
+    const { runner, groups, now, time } = setup();
     const sentAt = now();
     time.pass(3000);
-    renew(supervisor, LEASE, sentAt);
+    renew(runner, LEASE, sentAt);
     expect(groups).toHaveLength(0);
   });
 
@@ -209,8 +209,8 @@ describe('the command', () => {
 
   // `run` used to say that its work was complete, unless it had started something.
   test('is not said to have leftovers if it is killed while it shuts down', () => {
-    const { supervisor, time, results } = running();
-    supervisor.forwardSignal('SIGTERM');
+    const { runner, time, results } = running();
+    runner.forwardSignal('SIGTERM');
     time.pass(5000);
     expect(results).toEqual([{ kind: 'ended', end: { kind: 'signal', signal: 'SIGKILL' } }]);
   });
@@ -224,18 +224,18 @@ describe('the command', () => {
   });
 
   test('gets KILL on time, even between two polls', () => {
-    const { supervisor, group, time } = running({ graceMs: 120 });
-    supervisor.end('its file was removed');
+    const { runner, group, time } = running({ graceMs: 120 });
+    runner.end('its file was removed');
     time.pass(500);
     expect(group().signals).toEqual(['SIGTERM 0', 'SIGCONT 0', 'SIGKILL 120']);
   });
 
   test('has all of its processes sent TERM if the lease is lost during a planned stop', () => {
-    const { supervisor, group } = running();
+    const { runner, group } = running();
     // A planned stop only asks the main process.
     Object.assign(group(), { terminate: () => {} });
-    supervisor.end('its file was removed');
-    revoke(supervisor, 'n1 is fenced');
+    runner.end('its file was removed');
+    revoke(runner, 'n1 is fenced');
     expect(group().signals).toEqual(['SIGCONT 0', 'SIGTERM 0']);
   });
 
@@ -258,10 +258,10 @@ describe('the command', () => {
   });
 
   test('continues while the lease is renewed', () => {
-    const { supervisor, group, time, now } = running();
+    const { runner, group, time, now } = running();
     for (let i = 0; i < 20; i++) {
       time.pass(2500);
-      renew(supervisor, LEASE, now());
+      renew(runner, LEASE, now());
     }
     expect(group().signals).toEqual([]);
   });
@@ -272,12 +272,12 @@ const SUCCESS = { kind: 'ended', end: { kind: 'exit', code: 0 } };
 
 /** Lets time pass, with a renewal every half second. */
 function keepRenewing(
-  { supervisor, time, now }: ReturnType<typeof setup>,
+  { runner, time, now }: ReturnType<typeof setup>,
   ms: number,
   lease = LEASE,
 ): void {
   for (let passedMs = 0; passedMs < ms; passedMs += 500) {
-    renew(supervisor, lease, now());
+    renew(runner, lease, now());
     time.pass(500);
   }
 }
@@ -305,7 +305,7 @@ describe('the processes that a command leaves behind', () => {
 
   test('get to finish if the user has terminated the command', () => {
     const fixture = running();
-    fixture.supervisor.forwardSignal('SIGTERM');
+    fixture.runner.forwardSignal('SIGTERM');
     fixture.group().isLeftBehind = true;
     fixture.group().exit(143);
     keepRenewing(fixture, 9000);
@@ -320,16 +320,16 @@ describe('the processes that a command leaves behind', () => {
   });
 
   test('end with the lease, which does not make the command run again', () => {
-    const { supervisor, time, group, results } = leftBehind();
-    revoke(supervisor, 'n1 has lost its lease');
+    const { runner, time, group, results } = leftBehind();
+    revoke(runner, 'n1 has lost its lease');
     time.pass(1000);
     expect(group().signals.at(-1)).toBe('SIGKILL 900');
     expect(results).toEqual([{ ...SUCCESS, killed: [] }]);
   });
 
   test('are not taken for finished if the user terminates them', () => {
-    const { supervisor, time, group, results } = leftBehind();
-    supervisor.forwardSignal('SIGTERM');
+    const { runner, time, group, results } = leftBehind();
+    runner.forwardSignal('SIGTERM');
     group().isGoneNow = true;
     time.pass(50);
     expect(results).toEqual([{ ...SUCCESS, killed: [] }]);
@@ -344,7 +344,7 @@ describe('the processes that a command leaves behind', () => {
 
 test('a command that the user has terminated gets no second TERM from a drain', () => {
   const fixture = running();
-  fixture.supervisor.forwardSignal('SIGTERM');
+  fixture.runner.forwardSignal('SIGTERM');
   keepRenewing(fixture, 1000, DRAINED);
   expect(fixture.group().signals).toEqual(['SIGTERM 0', 'SIGCONT 0']);
 });
@@ -404,11 +404,11 @@ describe('without an agent', () => {
   });
 
   test('the reason comes from the last failed request', () => {
-    const { supervisor, group, time, results, now } = running();
-    leaveUnanswered(supervisor, 'it was silent');
-    renew(supervisor, LEASE, now());
+    const { runner, group, time, results, now } = running();
+    leaveUnanswered(runner, 'it was silent');
+    renew(runner, LEASE, now());
     time.pass(1000);
-    leaveUnanswered(supervisor, 'there is no such file');
+    leaveUnanswered(runner, 'there is no such file');
     expect(group().signals).toEqual([]);
     time.pass(2000);
     group().exit(0);
@@ -416,10 +416,10 @@ describe('without an agent', () => {
   });
 
   test('the deadline counts from the request, not from the answer', () => {
-    const { supervisor, now, time, group } = setup();
+    const { runner, now, time, group } = setup();
     const sentAt = now();
     time.pass(2000);
-    renew(supervisor, LEASE, sentAt);
+    renew(runner, LEASE, sentAt);
     time.pass(999);
     expect(group().signals).toEqual([]);
     time.pass(1);
@@ -470,9 +470,9 @@ test('with `or-reboot`, KILL comes after half of T_stop, so that a process that 
 
 describe('a lost lease', () => {
   test('stops the command immediately, and kills it within T_stop − 100 ms', () => {
-    const { supervisor, group, time, results } = running();
+    const { runner, group, time, results } = running();
     time.pass(500);
-    revoke(supervisor, 'n1 has lost its lease');
+    revoke(runner, 'n1 has lost its lease');
     expect(group().signals).toEqual(['SIGTERM 500', 'SIGCONT 500']);
     time.pass(900);
     expect(group().signals.at(-1)).toBe('SIGKILL 1400');
@@ -480,17 +480,17 @@ describe('a lost lease', () => {
   });
 
   test('shortly before the deadline does not extend it', () => {
-    const { supervisor, group, time } = running();
+    const { runner, group, time } = running();
     time.pass(2990);
-    revoke(supervisor, 'fenced');
+    revoke(runner, 'fenced');
     time.pass(900);
     expect(group().signals.at(-1)).toBe('SIGKILL 3890');
   });
 
   test('stays lost after a later answer', () => {
-    const { supervisor, group, now, time } = running();
-    revoke(supervisor, 'fenced');
-    renew(supervisor, LEASE, now());
+    const { runner, group, now, time } = running();
+    revoke(runner, 'fenced');
+    renew(runner, LEASE, now());
     time.pass(900);
     expect(group().signals.at(-1)).toBe('SIGKILL 900');
   });
@@ -500,24 +500,24 @@ describe('a lost lease', () => {
       { ...LEASE, sessionNumber: 8 },
       { ...LEASE, token: 13 },
     ]) {
-      const { supervisor, group, now } = running();
-      renew(supervisor, other, now());
+      const { runner, group, now } = running();
+      renew(runner, other, now());
       expect(group().signals[0]).toBe('SIGTERM 0');
     }
   });
 
   test('limits the time of a command that is already ending', () => {
-    const { supervisor, group, now, time } = running();
-    renew(supervisor, { ...LEASE, endReason: 'n1 is shutting down' }, now());
+    const { runner, group, now, time } = running();
+    renew(runner, { ...LEASE, endReason: 'n1 is shutting down' }, now());
     time.pass(2000);
-    revoke(supervisor, 'fenced');
+    revoke(runner, 'fenced');
     time.pass(900);
     expect(group().signals).toEqual(['SIGTERM 0', 'SIGCONT 0', 'SIGKILL 2900']);
   });
 
   test('ends only when all processes are dead', () => {
-    const { supervisor, group, time, results } = running();
-    revoke(supervisor, 'fenced');
+    const { runner, group, time, results } = running();
+    revoke(runner, 'fenced');
     group().isLeftBehind = true;
     group().exit(0);
     expect(results).toEqual([]);
@@ -529,17 +529,17 @@ describe('a lost lease', () => {
   });
 
   test('has no effect before the command was started', () => {
-    const { supervisor, results } = setup();
-    revoke(supervisor, 'fenced');
-    expect(supervisor.phase).toBe('waiting');
+    const { runner, results } = setup();
+    revoke(runner, 'fenced');
+    expect(runner.phase).toBe('waiting');
     expect(results).toEqual([]);
   });
 });
 
 test('during a planned stop, the command gets TERM immediately and KILL after 10 s', () => {
-  const { supervisor, group, now, time, results } = running();
+  const { runner, group, now, time, results } = running();
   for (let passedMs = 0; passedMs < 10_000; passedMs += 500) {
-    renew(supervisor, { ...LEASE, endReason: 'n1 is shutting down' }, now());
+    renew(runner, { ...LEASE, endReason: 'n1 is shutting down' }, now());
     time.pass(500);
   }
   expect(group().signals).toEqual(['SIGTERM 0', 'SIGCONT 0', 'SIGKILL 10000']);
@@ -548,27 +548,27 @@ test('during a planned stop, the command gets TERM immediately and KILL after 10
 
 describe('signals', () => {
   test('are forwarded to the running command', () => {
-    const { supervisor, group, results } = running();
-    supervisor.forwardSignal('SIGTERM');
-    supervisor.forwardSignal('SIGUSR1');
+    const { runner, group, results } = running();
+    runner.forwardSignal('SIGTERM');
+    runner.forwardSignal('SIGUSR1');
     expect(group().signals).toEqual(['SIGTERM 0', 'SIGUSR1 0']);
     group().die('SIGTERM');
     expect(results).toEqual([{ kind: 'ended', end: { kind: 'signal', signal: 'SIGTERM' } }]);
   });
 
   test('that stop the command prevent a restart after a lost lease', () => {
-    const { supervisor, group, results } = running();
-    supervisor.forwardSignal('SIGTERM');
-    revoke(supervisor, 'fenced');
+    const { runner, group, results } = running();
+    runner.forwardSignal('SIGTERM');
+    revoke(runner, 'fenced');
     group().exit(3);
     expect(results).toEqual([{ kind: 'ended', end: { kind: 'exit', code: 3 } }]);
   });
 
-  test('end a waiting supervisor', () => {
-    const { supervisor, results, groups, now } = setup();
-    supervisor.forwardSignal('SIGINT');
+  test('end a waiting runner', () => {
+    const { runner, results, groups, now } = setup();
+    runner.forwardSignal('SIGINT');
     expect(results).toEqual([{ kind: 'interrupted', signal: 'SIGINT' }]);
-    renew(supervisor, LEASE, now());
+    renew(runner, LEASE, now());
     expect(groups).toHaveLength(0);
   });
 });

@@ -1,5 +1,5 @@
 // Starts a command when its lease is granted, and makes sure it is dead before another host may
-// start it (R4 in quorum/RULES.md). `quorate run` and each service use one `WorkloadSupervisor` at
+// start it (R4 in quorum/RULES.md). `quorate run` and each service use one `WorkloadRunner` at
 // a time.
 //
 // The *holder* (lease-holder.ts) decides when the lease begins and ends. The holder runs on this
@@ -49,7 +49,7 @@ export interface GrantedLease {
   readonly slot?: number;
 }
 
-export interface SupervisorDependencies {
+export interface RunnerDependencies {
   /**
    * The kind of work. In a planned stop, a job gets time to finish before we signal it. A service
    * is meant to keep running, so its exit is never a success.
@@ -114,8 +114,8 @@ const LINGER_MS = 500;
 /** We call `onStuck` after sending KILL this many times, which takes about two seconds. */
 const STUCK_AFTER_KILLS = 120;
 
-export class WorkloadSupervisor {
-  readonly #deps: SupervisorDependencies;
+export class WorkloadRunner {
+  readonly #deps: RunnerDependencies;
   readonly #holder = new LeaseHolder('command');
   #sendToAgent: (effect: LinkEffect) => void = () => {};
   #phase: Phase = 'waiting';
@@ -132,7 +132,7 @@ export class WorkloadSupervisor {
   #killCount = 0;
   #cancelTimer: () => void = () => {};
 
-  constructor(deps: SupervisorDependencies) {
+  constructor(deps: RunnerDependencies) {
     this.#deps = deps;
   }
 
