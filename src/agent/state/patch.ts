@@ -3,7 +3,7 @@
 //
 // A new state shares its unchanged parts with the old one, and neither is ever modified, so `===`
 // tells us which parts to skip. In this example, the patch stores only x, and refers to a and c as
-// slices of the old array:
+// ranges of the old array:
 //
 //   old:    { id: 1, locks: [a, b, c] }
 //   next:   { id: 1, locks: [a, x, c] }
@@ -16,15 +16,15 @@ export type Patch =
   | Replacement
   /** The same object, apart from these fields. */
   | { readonly fields: Readonly<Record<string, Patch>> }
-  /** An array, pieced together from new items and slices of the old one. */
-  | { readonly items: readonly (Replacement | Slice)[] };
+  /** An array, pieced together from new items and ranges of the old one. */
+  | { readonly items: readonly (Replacement | Range)[] };
 
 /** A new value, stored in full. */
 interface Replacement {
   readonly value: unknown;
 }
 /** A range of the old array that is kept. `end` is exclusive. */
-type Slice = [start: number, end: number];
+type Range = [start: number, end: number];
 
 /**
  * How far ahead we search for an item in the old array. The search for a new item always fails, so
@@ -64,11 +64,11 @@ export function applyPatch(old: unknown, patch: Patch): unknown {
 }
 
 /**
- * Describes `next` as slices of `old` and new items. We only search forward in `old`: our arrays
+ * Describes `next` as ranges of `old` and new items. We only search forward in `old`: our arrays
  * are sorted, so their items never change order.
  */
-function diffArrays(old: readonly unknown[], next: readonly unknown[]): (Replacement | Slice)[] {
-  const items: (Replacement | Slice)[] = [];
+function diffArrays(old: readonly unknown[], next: readonly unknown[]): (Replacement | Range)[] {
+  const items: (Replacement | Range)[] = [];
   let oldIndex = 0;
   let nextIndex = 0;
   while (nextIndex < next.length) {

@@ -85,7 +85,7 @@ export class DigestSender {
   }
 
   /**
-   * Returns the members for this round's push: a few recent suspects, and the list's next slice.
+   * Returns the members for this round's push: a few recent suspects, and the list's next part.
    */
   nextPushMembers(): Member[] {
     const members = new Set(this.#list.nextCountedSuspects(SUSPECTS_PER_PUSH));
