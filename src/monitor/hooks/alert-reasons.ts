@@ -45,18 +45,18 @@ interface Reason {
   /** How long the reason has to apply without a break before a message is due. */
   readonly waitMs: number;
   /**
-   * Whether we send even while a host's restart may be hiding a problem (doubts.ts). An incident
-   * can't wait for the restart to end. We only keep incidents in memory, so we would forget it if
-   * this agent restarted next.
+   * Whether we send even while a host's restart may be hiding a problem (unconfirmed-repairs.ts).
+   * An incident can't wait for the restart to end. We only keep incidents in memory, so we would
+   * forget it if this agent restarted next.
    */
-  readonly isSentDespiteDoubts?: true;
+  readonly isSentDuringRestarts?: true;
 }
 
 const REASONS: readonly Reason[] = [
   { applies: hasProblemBegun, waitMs: 30_000 },
   { applies: mayProblemHaveEnded, waitMs: 90_000 },
   { applies: hasUntoldEpisode, waitMs: UNTOLD_WAIT_MS },
-  { applies: hasUntoldIncident, waitMs: UNTOLD_WAIT_MS, isSentDespiteDoubts: true },
+  { applies: hasUntoldIncident, waitMs: UNTOLD_WAIT_MS, isSentDuringRestarts: true },
   { applies: mustTestHook, waitMs: 90_000 },
   { applies: isAllClearDue, waitMs: 0 },
   { applies: isReminderDue, waitMs: 0 },
@@ -124,12 +124,12 @@ export class Reasons {
 
   /**
    * Returns when the next message is due, or Infinity if there is no reason for one. Most reasons
-   * aren't due before `doubtsEndedAtMs`, because until then a restart may have hidden a problem
-   * (doubts.ts).
+   * aren't due before `repairsConfirmedAtMs`, because until then a restart may have hidden a
+   * problem (unconfirmed-repairs.ts).
    */
-  dueAtMs(doubtsEndedAtMs: number): number {
+  dueAtMs(repairsConfirmedAtMs: number): number {
     const times = [...this.#dueAtMsByReason].map(([reason, atMs]) =>
-      reason.isSentDespiteDoubts ? atMs : Math.max(atMs, doubtsEndedAtMs),
+      reason.isSentDuringRestarts ? atMs : Math.max(atMs, repairsConfirmedAtMs),
     );
     return Math.min(...times);
   }

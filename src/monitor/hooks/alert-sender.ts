@@ -11,12 +11,12 @@ import type { HostProblemJson } from '../../api-types.ts';
 import { keyOf, keysOf, type Situation, type Span, shortHash } from './alert-content.ts';
 import { type Comparison, Reasons } from './alert-reasons.ts';
 import { alertText } from './alert-text.ts';
-import { Doubts } from './doubts.ts';
 import type { Episodes } from './episodes.ts';
 import type { HookOptions } from './hook-settings.ts';
 import type { Hooks } from './hooks.ts';
 import { type Exchange, RECEIPTS_PREFIX, type Receipt, Receipts } from './receipts.ts';
 import { Retries } from './retries.ts';
+import { UnconfirmedRepairs } from './unconfirmed-repairs.ts';
 
 /** We only say that all is well after this long with a majority, no problem and no silent host. */
 const ALL_CLEAR_AFTER_MS = 60_000;
@@ -76,7 +76,7 @@ export class AlertSender {
   readonly #deps: SenderDependencies;
   /** When this host's agent was down before we started, or null if we don't know. */
   readonly #downtime: Span | null;
-  readonly #doubts = new Doubts();
+  readonly #unconfirmedRepairs = new UnconfirmedRepairs();
   readonly #reasons = new Reasons();
   readonly #retries = new Retries();
   #state: HookState;
@@ -85,10 +85,10 @@ export class AlertSender {
   /** When we last saw a problem, a silent host or no majority, or else when we started. */
   #lastTroubleAtMs: number;
   /**
-   * When the only thing wrong was last a problem *in doubt*: one that has vanished, but that a
-   * host's restart may just be hiding (doubts.ts).
+   * When the only thing wrong was last an *unconfirmed repair*: a problem has vanished, but a
+   * host's restart may just be hiding it (unconfirmed-repairs.ts).
    */
-  #lastInDoubtAtMs = Number.NEGATIVE_INFINITY;
+  #lastUnconfirmedAtMs = Number.NEGATIVE_INFINITY;
   #lastFailingAtMs = Number.NEGATIVE_INFINITY;
   #isHookRunning = false;
 
@@ -146,7 +146,7 @@ export class AlertSender {
   #exchangeAndCompare(situation: Situation): Comparison {
     const { nowMs, problems, hasMajority, silentHosts } = situation;
     const { listed, present } = keysOf(situation);
-    const exchange = this.#withDoubtedProblemsOpen(
+    const exchange = this.#withUnconfirmedRepairsOpen(
       this.receipts.exchange(present),
       situation,
       listed,
@@ -155,29 +155,32 @@ export class AlertSender {
 
     if (problems.length > 0 || !hasMajority || silentHosts.length > 0) {
       this.#lastTroubleAtMs = nowMs;
-    } else if (this.#doubts.hasAny) this.#lastInDoubtAtMs = nowMs;
+    } else if (this.#unconfirmedRepairs.hasAny) this.#lastUnconfirmedAtMs = nowMs;
     const isCalm = nowMs - this.#lastTroubleAtMs >= ALL_CLEAR_AFTER_MS;
-    const isAllClear = isCalm && exchange.stillOpen.size === 0 && !this.#doubts.hasAny;
+    const isAllClear = isCalm && exchange.stillOpen.size === 0 && !this.#unconfirmedRepairs.hasAny;
     return { ...exchange, situation, listed, isAllClear };
   }
 
   /**
    * Keeps the last message's problems in `stillOpen` while a restart may be hiding them
-   * (doubts.ts). A new agent does this for all of them at first. So we don't gossip these
-   * additions, or a long rolling restart would keep every problem open on all hosts.
+   * (unconfirmed-repairs.ts). A new agent does this for all of them at first. So we don't gossip
+   * these additions, or a long rolling restart would keep every problem open on all hosts.
    */
-  #withDoubtedProblemsOpen(
+  #withUnconfirmedRepairsOpen(
     exchange: Exchange,
     situation: Situation,
     listed: Comparison['listed'],
   ): Exchange {
     const { last, stillOpen } = exchange;
     const lasting = [...listed].filter(([, problem]) => situation.lasting.has(problem));
-    this.#doubts.update(new Set([...stillOpen.keys(), ...lasting.map(([key]) => key)]), situation);
-    const doubtedEntries = (last?.open ?? [])
-      .filter((key) => this.#doubts.has(key))
+    this.#unconfirmedRepairs.update(
+      new Set([...stillOpen.keys(), ...lasting.map(([key]) => key)]),
+      situation,
+    );
+    const unconfirmed = (last?.open ?? [])
+      .filter((key) => this.#unconfirmedRepairs.has(key))
       .map((key) => [key, Number.POSITIVE_INFINITY] as const);
-    return { ...exchange, stillOpen: new Map([...doubtedEntries, ...stillOpen]) };
+    return { ...exchange, stillOpen: new Map([...unconfirmed, ...stillOpen]) };
   }
 
   #updateReasons(comparison: Comparison): void {
@@ -202,11 +205,11 @@ export class AlertSender {
 
   #maySend({ situation: { nowMs }, hostsAhead }: Comparison): boolean {
     if (this.#isHookRunning || this.#retries.isBackingOff(hostsAhead, nowMs)) return false;
-    // While a problem in doubt is the only thing wrong, we can neither list it nor say that all is
-    // well. So we only send for incidents, such as a failover. The doubt ends on all hosts at about
-    // the same time. We count the wait for the hosts ahead of us from that time, or else all hosts
-    // would send at once.
-    const dueAtMs = this.#reasons.dueAtMs(this.#lastInDoubtAtMs + 1);
+    // While an unconfirmed repair is all that is left, we can neither list the problem nor say that
+    // all is well. So we only send for incidents, such as a failover. All hosts confirm the repair
+    // at about the same time. We count the wait for the hosts ahead of us from that time, or else
+    // all hosts would send at once.
+    const dueAtMs = this.#reasons.dueAtMs(this.#lastUnconfirmedAtMs + 1);
     return nowMs >= dueAtMs + hostsAhead * STAGGER_MS;
   }
 

@@ -52,16 +52,32 @@ export const MUTANTS: Readonly<Record<string, Edit>> = {
   'a restart forgets when it began': ['episodes', 'stillOpen.get(key) ?? nowMs', 'nowMs'],
   'two outages read like one': ['episodes', 'isRecurring: true', 'isRecurring: false'],
   'a new agent goes first': ['receipts', ' || startedAtMs(a) - startedAtMs(b)', ''],
-  'a restart passes for a repair': ['doubts', 'if (this.#byKey.size === 0) return;', 'return;'],
-  'a new agent has no doubts': ['doubts', 'new Set([ANY_PROBLEM])', 'new Set()'],
-  'a doubt waits for every later restart': [
-    'doubts',
+  'a restart passes for a repair': [
+    'unconfirmed-repairs',
+    'if (this.#byKey.size === 0) return;',
+    'return;',
+  ],
+  'a new agent believes every repair': [
+    'unconfirmed-repairs',
+    'new Set([ANY_PROBLEM])',
+    'new Set()',
+  ],
+  'an unconfirmed repair waits for every later restart': [
+    'unconfirmed-repairs',
     '(hasJustVanished && ms < COINCIDENCE_MS)',
     'true',
   ],
-  'a doubt never expires': ['doubts', ' || ageMs >= DOUBT_MS_MAX', ''],
-  'a problem in doubt is over': ['alert-sender', '[...doubtedEntries, ...stillOpen]', 'stillOpen'],
-  'an unsure host sends': ['alert-sender', 'this.#lastInDoubtAtMs + 1', '0'],
+  'an unconfirmed repair never expires': [
+    'unconfirmed-repairs',
+    ' || ageMs >= UNCONFIRMED_MS_MAX',
+    '',
+  ],
+  'an unconfirmed repair ends its problem': [
+    'alert-sender',
+    '[...unconfirmed, ...stillOpen]',
+    'stillOpen',
+  ],
+  'an unsure host sends': ['alert-sender', 'this.#lastUnconfirmedAtMs + 1', '0'],
   'all-clear hides what is stopped': ['alert-text', 'allClearText(setAside)', "'All is well'"],
 };
 

@@ -142,7 +142,7 @@ test('a message about a failover does not list the problem of the crashed host a
   expect(inbox.at(-1)).toMatchObject({ problems: [{ code: 'disk-full' }] });
 });
 
-test("a service's crash is reported in time while another problem is in doubt", async () => {
+test("a service's crash is reported in time while another repair is unconfirmed", async () => {
   const { cluster, inbox, n4 } = await boot();
   n4.fault = fault('disk-full');
   await cluster.wait(5 * MINUTE);

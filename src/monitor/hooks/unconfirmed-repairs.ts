@@ -4,11 +4,9 @@
 // old agent, and the new one needs a while to find it again. In between, host B must not say that
 // all is well.
 //
-// So a problem is *in doubt* if it vanishes within a minute of any host stopping or starting. The
-// doubt lasts until that restart is over. We consider the restarts of all hosts, not just of the
-// host that had the problem, because many problems involve several hosts or name no host.
-//
-// This is unrelated to a *doubt* in gossip, which is about whether a member is alive.
+// So a repair is *unconfirmed* if the problem vanishes within a minute of any host stopping or
+// starting. It stays so until that restart is over. We consider the restarts of all hosts, not just
+// of the host that had the problem, because many problems involve several hosts or name no host.
 
 import { REBOOT_MS, WARM_UP_MS } from '../problems/problem-kinds.ts';
 import type { Situation } from './alert-content.ts';
@@ -17,44 +15,44 @@ import type { Situation } from './alert-content.ts';
  * If a host stops or starts within this time of a problem vanishing, the restart may be the cause.
  */
 const COINCIDENCE_MS = 60_000;
-/** A doubt lasts no longer than one slow restart, even if a host restarts again and again. */
-const DOUBT_MS_MAX = REBOOT_MS + WARM_UP_MS;
+/** We wait no longer than one slow restart, even if a host restarts again and again. */
+const UNCONFIRMED_MS_MAX = REBOOT_MS + WARM_UP_MS;
 /**
  * A key that matches any problem. A new agent can't know which problems vanished just before it
  * started, so it assumes that all of them did.
  */
 const ANY_PROBLEM = '*';
 
-interface Doubt {
+interface VanishedProblem {
   readonly vanishedAtMs: number;
   /**
-   * The restarting hosts that may bring the problem back. If this is empty, the problem isn't in
-   * doubt.
+   * The restarting hosts that may bring the problem back. If this is empty, we believe the
+   * repair.
    */
   readonly hosts: ReadonlySet<string>;
 }
 
-export class Doubts {
+export class UnconfirmedRepairs {
   /**
    * The problems that have vanished recently, by key (alert-content.ts). We may only learn of a
    * restart later, so we keep each problem for at least `COINCIDENCE_MS`, unless it returns.
    */
-  readonly #byKey = new Map<string, Doubt>();
+  readonly #byKey = new Map<string, VanishedProblem>();
   #previousKeys: ReadonlySet<string> = new Set([ANY_PROBLEM]);
 
-  /** Whether any problem is in doubt. */
+  /** Whether any repair is unconfirmed. */
   get hasAny(): boolean {
     return [...this.#byKey.values()].some(({ hosts }) => hosts.size > 0);
   }
 
-  /** Returns whether the problem with this key is in doubt. */
+  /** Returns whether the repair of the problem with this key is unconfirmed. */
   has(key: string): boolean {
     return [key, ANY_PROBLEM].some((key) => (this.#byKey.get(key)?.hosts.size ?? 0) > 0);
   }
 
   /**
-   * Notes which problems have vanished, and ends the doubts whose restarts are over. Call this each
-   * time the agent polls for problems, with the keys of the current problems that are worth an
+   * Notes which problems have vanished, and confirms the repairs whose restarts are over. Call this
+   * each time the agent polls for problems, with the keys of the current problems that are worth an
    * alert.
    */
   update(keys: ReadonlySet<string>, { nowMs, restartingHosts }: Situation): void {
@@ -74,7 +72,7 @@ export class Doubts {
           ({ name, ms }) => previousHosts.has(name) || (hasJustVanished && ms < COINCIDENCE_MS),
         )
         .map(({ name }) => name);
-      const isSettled = (hosts.length === 0 && !hasJustVanished) || ageMs >= DOUBT_MS_MAX;
+      const isSettled = (hosts.length === 0 && !hasJustVanished) || ageMs >= UNCONFIRMED_MS_MAX;
       if (isSettled) this.#byKey.delete(key);
       else this.#byKey.set(key, { vanishedAtMs, hosts: new Set(hosts) });
     }
