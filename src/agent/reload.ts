@@ -90,12 +90,12 @@ export class Reloader {
 
 /** Returns `current` with the values of the reloadable settings taken from `next`. */
 function withReloaded(current: AgentOptions, next: AgentOptions): AgentOptions {
-  const reloadableEntries = [...next.reloadable];
+  const reloadable = [...next.reloadable];
   const reloadedOptions = Object.fromEntries(
-    reloadableEntries.map(([, option]) => [option, next[option]]),
+    reloadable.map(([, option]) => [option, next[option]]),
   );
   const reloadedSettings = Object.fromEntries(
-    reloadableEntries.map(([name]) => [name, next.settingsForDisplay[name]!]),
+    reloadable.map(([name]) => [name, next.settingsForDisplay[name]!]),
   );
   return {
     ...current,

@@ -78,7 +78,9 @@ function explain(
   const text = lookUp(word, sections);
   if (text !== null) return text;
 
-  const names = sections.flatMap(({ entries }) => entries.flatMap((entry) => entry.names));
+  const names = sections.flatMap(({ definitions }) =>
+    definitions.flatMap((definition) => definition.names),
+  );
   const suggestion = nearest(word, [...pages.keys(), ...commandNames, ...names]);
   const guess = suggestion === null ? '' : `did you mean: quorate help ${suggestion}? `;
   const hint = `${guess}topics: ${[...pages.keys()].join(', ')}`;

@@ -94,7 +94,7 @@ function parseHostArgument(text: string): string {
 
 /** Returns the first seed in the settings file that is another host's address, or else null. */
 function peerFromSettings(): string | null {
-  const join = readConfigFile(SETTINGS_FILE).entries.get('join')?.value;
+  const join = readConfigFile(SETTINGS_FILE).settings.get('join')?.value;
   const seeds = Array.isArray(join) ? join.map(String) : [];
   // Skip host names, since one of them may refer to this host.
   return (

@@ -148,7 +148,7 @@ test('`quorate help` explains every message that the agent logs', { tags: 'slow'
 });
 
 test('no entry points above or below itself, because `quorate help` prints it alone', () => {
-  const entries = sectionsOf(manualPages()).flatMap((section) => section.entries);
+  const entries = sectionsOf(manualPages()).flatMap((section) => section.definitions);
   const texts = entries.flatMap(({ details }) => details);
   expect(texts.filter((text) => /\b(above|below)([.,)]|$)/.test(text))).toEqual([]);
 });

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { asMonotonic } from '../../src/base/pure/monotonic.ts';
 import { Random } from '../../src/base/pure/random.ts';
 import {
-  type DigestEntry,
+  type DigestItem,
   type GossipMessage,
   type GossipStep,
   LocalMember,
@@ -132,7 +132,7 @@ class Story {
     });
   }
 
-  #show({ incarnation, counter, isDoubted }: DigestEntry): string {
+  #show({ incarnation, counter, isDoubted }: DigestItem): string {
     const { number } = this.hosts.find(({ list }) => list.isSelf(incarnation))!;
     return `${NAMES[number]}=${counter}${isDoubted ? '?' : ''}`;
   }

@@ -34,7 +34,7 @@ async function startHost(firstResult: CheckFailure | null) {
   const check = { test: { kind: 'shell', text: 'true' }, text: 'true', everyMs: EVERY_MS } as const;
   tags.configure([{ name: 'web', value: '80', check }]);
   await vi.advanceTimersByTimeAsync(0);
-  return { tags, gossipedKeys: () => peers.member('n1').values.entries.map(({ key }) => key) };
+  return { tags, gossipedKeys: () => peers.member('n1').values.all.map(({ key }) => key) };
 }
 
 // The mark used to need three failures, so a restart of the agent caused a false "All is well".

@@ -8,10 +8,10 @@
 
 import { OperationalError } from '../../base/errors.ts';
 import {
+  type HeldKey,
   KEYS_MAX,
   type Key,
   Keyring,
-  type KeyringEntry,
   keyIdText,
   parseKeyId,
 } from '../../network/encryption/index.ts';
@@ -41,8 +41,8 @@ export class KeyManager {
     return this.#keyring;
   }
 
-  /** Returns the entry for a key. Throws `key-refused` if this agent does not have the key. */
-  require(id: number): KeyringEntry {
+  /** Returns the key with this id. Throws `key-refused` if this agent does not have the key. */
+  require(id: number): HeldKey {
     return requireKey(this.#keyring, id);
   }
 
@@ -56,8 +56,8 @@ export class KeyManager {
     }
   }
 
-  async add(entry: KeyringEntry): Promise<void> {
-    await this.#update((keyring) => withKey(keyring, entry), 'added');
+  async add(held: HeldKey): Promise<void> {
+    await this.#update((keyring) => withKey(keyring, held), 'added');
   }
 
   /**
@@ -120,9 +120,9 @@ export class KeyManager {
   async replace({ all }: Keyring): Promise<void> {
     await this.#update((keyring) => {
       const next = new Keyring(
-        all.map((entry) => ({
-          ...entry,
-          sinceMs: entry.sinceMs ?? keyring.get(entry.id)?.sinceMs ?? Date.now(),
+        all.map((held) => ({
+          ...held,
+          sinceMs: held.sinceMs ?? keyring.get(held.id)?.sinceMs ?? Date.now(),
         })),
       );
       return next.toText() === keyring.toText() ? keyring : next;
@@ -181,9 +181,9 @@ export function keyRefusedError(message: string, hint: string): OperationalError
   return new OperationalError('key-refused', message, hint);
 }
 
-/** Returns the keyring with `entry` added. Throws `key-refused` if there is no room. */
-function withKey(keyring: Keyring, entry: KeyringEntry): Keyring {
-  const next = keyring.add(entry);
+/** Returns the keyring with `held` added. Throws `key-refused` if there is no room. */
+function withKey(keyring: Keyring, held: HeldKey): Keyring {
+  const next = keyring.add(held);
   if (next !== null) return next;
   throw keyRefusedError(
     `this agent already accepts ${keyring.all.length} keys, and ${KEYS_MAX} is the maximum`,
@@ -191,9 +191,9 @@ function withKey(keyring: Keyring, entry: KeyringEntry): Keyring {
   );
 }
 
-function requireKey(keyring: Keyring, id: number): KeyringEntry {
-  const entry = keyring.get(id);
-  if (entry !== undefined) return entry;
+function requireKey(keyring: Keyring, id: number): HeldKey {
+  const held = keyring.get(id);
+  if (held !== undefined) return held;
   throw keyRefusedError(
     `this agent does not have the key ${keyIdText(id)}`,
     'list its keys: quorate key',

@@ -7,11 +7,11 @@
 // announcement when every publisher uses its full share.
 
 import type { ValueChanges } from '../../membership/values/values.ts';
-import type { Entry, NodeView, Values } from '../../quorum/index.ts';
+import type { NodeView, Values, VersionedValue } from '../../quorum/index.ts';
 import type { AgentContext } from '../context.ts';
 import type { Clock } from '../driver-interfaces.ts';
 
-export function bytesOf({ key, value }: Pick<Entry, 'key' | 'value'>): number {
+export function bytesOf({ key, value }: Pick<VersionedValue, 'key' | 'value'>): number {
   return key.length + Buffer.byteLength(value);
 }
 
@@ -47,10 +47,10 @@ export class JsonValues {
   /** How many values `parse` has rejected. */
   readonly dropped = new Map<'value-invalid', number>();
   /**
-   * Caches the results of `parse`. An `Entry` (a value with its key) is immutable, so a result
+   * Caches the results of `parse`. A `VersionedValue` is immutable, so a result
    * never goes stale.
    */
-  readonly #parsed = new WeakMap<Entry, unknown>();
+  readonly #parsed = new WeakMap<VersionedValue, unknown>();
   readonly #deps: GossipDependencies;
 
   constructor(dependencies: GossipDependencies) {
@@ -58,16 +58,19 @@ export class JsonValues {
   }
 
   /** Parses and validates a value's JSON. Returns undefined if the value is missing or invalid. */
-  parse<T>(entry: Entry | undefined, check: (value: unknown) => T | undefined): T | undefined {
-    if (entry === undefined) return undefined;
-    if (!this.#parsed.has(entry)) {
-      const parsed = check(parseJson(entry.value));
+  parse<T>(
+    versioned: VersionedValue | undefined,
+    check: (value: unknown) => T | undefined,
+  ): T | undefined {
+    if (versioned === undefined) return undefined;
+    if (!this.#parsed.has(versioned)) {
+      const parsed = check(parseJson(versioned.value));
       if (parsed === undefined) {
         this.dropped.set('value-invalid', (this.dropped.get('value-invalid') ?? 0) + 1);
       }
-      this.#parsed.set(entry, parsed);
+      this.#parsed.set(versioned, parsed);
     }
-    return this.#parsed.get(entry) as T | undefined;
+    return this.#parsed.get(versioned) as T | undefined;
   }
 
   /**
@@ -83,7 +86,7 @@ export class JsonValues {
     return ownValues(this.#deps.view(), this.#deps.clock);
   }
 
-  ageMsOf({ setAt }: Entry): number {
+  ageMsOf({ setAt }: VersionedValue): number {
     return Math.max(0, this.#deps.clock.nowMs() - setAt);
   }
 }

@@ -17,7 +17,7 @@ import { validateTagList } from '../../membership/index.ts';
  */
 const RANKS = ['settings', 'stored', 'admin', 'application'] as const;
 
-export interface TagEntry {
+export interface RankedTag {
   readonly name: string;
   readonly value: string;
   readonly rank: (typeof RANKS)[number];
@@ -27,51 +27,51 @@ export interface TagEntry {
 export type Placement = 'chosen' | 'overridden' | 'no-room';
 
 /**
- * Returns the placement of each entry. Within a rank, `entries` must be ordered oldest first. Older
+ * Returns the placement of each tag. Within a rank, `tags` must be ordered oldest first. Older
  * tags then get room first, but if two have the same name, the newer value wins.
  */
-export function placeTags(entries: readonly TagEntry[]): Map<TagEntry, Placement> {
-  const placements = new Map<TagEntry, Placement>();
-  const chosen = new Map<string, TagEntry>();
+export function placeTags(tags: readonly RankedTag[]): Map<RankedTag, Placement> {
+  const placements = new Map<RankedTag, Placement>();
+  const chosen = new Map<string, RankedTag>();
   let longestValues = new Map<string, string>();
-  for (const entry of entries.toSorted((a, b) => RANKS.indexOf(a.rank) - RANKS.indexOf(b.rank))) {
-    const rival = chosen.get(entry.name);
-    if (rival !== undefined && rival.rank !== entry.rank) {
-      placements.set(entry, 'overridden');
+  for (const tag of tags.toSorted((a, b) => RANKS.indexOf(a.rank) - RANKS.indexOf(b.rank))) {
+    const rival = chosen.get(tag.name);
+    if (rival !== undefined && rival.rank !== tag.rank) {
+      placements.set(tag, 'overridden');
       continue;
     }
-    if (needsMoreRoom(longestValues, entry)) {
-      const withEntry = new Map(longestValues).set(entry.name, entry.value);
-      if (validateTagList([...withEntry]) !== null) {
-        placements.set(entry, 'no-room');
+    if (needsMoreRoom(longestValues, tag)) {
+      const withTag = new Map(longestValues).set(tag.name, tag.value);
+      if (validateTagList([...withTag]) !== null) {
+        placements.set(tag, 'no-room');
         continue;
       }
-      longestValues = withEntry;
+      longestValues = withTag;
     }
     if (rival !== undefined) placements.set(rival, 'overridden');
-    placements.set(entry, 'chosen');
-    chosen.set(entry.name, entry);
+    placements.set(tag, 'chosen');
+    chosen.set(tag.name, tag);
   }
   return placements;
 }
 
 /** Returns why these tags don't all fit within the limits, or null if they do. */
-export function validateRoom(entries: readonly TagEntry[]): Refusal {
+export function validateRoom(tags: readonly RankedTag[]): Refusal {
   const longestValues = new Map<string, string>();
-  for (const entry of entries) {
-    if (needsMoreRoom(longestValues, entry)) longestValues.set(entry.name, entry.value);
+  for (const tag of tags) {
+    if (needsMoreRoom(longestValues, tag)) longestValues.set(tag.name, tag.value);
   }
   return validateTagList([...longestValues]);
 }
 
 /**
- * Whether this entry has a new name, or the longest value so far for its name. Several clients may
+ * Whether this tag has a new name, or the longest value so far for its name. Several clients may
  * set one name to different values, and when the published value expires, another takes its place.
  * So we reserve room for the longest value.
  */
 function needsMoreRoom(
   longestValues: ReadonlyMap<string, string>,
-  { name, value }: TagEntry,
+  { name, value }: RankedTag,
 ): boolean {
   const longest = longestValues.get(name);
   return longest === undefined || utf8ByteLength(value) > utf8ByteLength(longest);

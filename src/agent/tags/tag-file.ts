@@ -7,7 +7,7 @@ import { list, object, text } from '../../base/schema.ts';
 import { TAG_LIMITS, validateTagList } from '../../membership/index.ts';
 import type { Logger } from '../log/log.ts';
 import { replaceDurably, SYSTEM_FILE_CALLS } from '../state/store.ts';
-import type { TagEntry } from './precedence.ts';
+import type { RankedTag } from './precedence.ts';
 
 const schema = list(
   object({ name: text(TAG_LIMITS.nameLengthMax), value: text(TAG_LIMITS.valueBytesMax) }),
@@ -26,7 +26,7 @@ export class TagFile {
    * Returns the stored tags. If the file is damaged or unreadable, we log a warning and return an
    * empty list, so that the agent can still start.
    */
-  load(logger: Pick<Logger, 'warn'>): readonly TagEntry[] {
+  load(logger: Pick<Logger, 'warn'>): readonly RankedTag[] {
     if (this.#path === null) return [];
     try {
       const tags = schema(JSON.parse(readFileSync(this.#path, 'utf8')));
@@ -43,7 +43,7 @@ export class TagFile {
   }
 
   /** Replaces the stored tags. Throws an OperationalError if the file can't be written. */
-  async save(tags: readonly TagEntry[]): Promise<void> {
+  async save(tags: readonly RankedTag[]): Promise<void> {
     if (this.#path === null) return;
     const json = `${JSON.stringify(tags.map(({ name, value }) => ({ name, value })))}\n`;
     try {

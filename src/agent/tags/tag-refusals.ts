@@ -5,7 +5,7 @@
 import { didYouMean } from '../../base/nearest.ts';
 import { validateTag } from '../../membership/index.ts';
 import { CHANGES_PER_SECOND } from './change-budget.ts';
-import { type TagEntry, validateRoom } from './precedence.ts';
+import { type RankedTag, validateRoom } from './precedence.ts';
 
 export interface TagRefusal {
   readonly code:
@@ -23,7 +23,7 @@ export interface TagRefusal {
  * The maximum number of tags, counting a tag once for each client that has set it. Limiting the
  * number of names wouldn't bound our memory, since many clients can set the same name.
  */
-const ENTRIES_MAX = 1024;
+const RANKED_TAGS_MAX = 1024;
 
 export const TOO_MANY_CHANGES: TagRefusal = {
   code: 'too-many-changes',
@@ -37,7 +37,7 @@ export const NEEDS_TTL: TagRefusal = {
   hint: 'add --ttl 10s (in the API: "ttlMs":10000), or use the admin socket',
 };
 
-export function refuseMalformed({ name, value }: TagEntry): TagRefusal | null {
+export function refuseMalformed({ name, value }: RankedTag): TagRefusal | null {
   const message = validateTag(name, value);
   return message === null
     ? null
@@ -48,7 +48,7 @@ export function refuseMalformed({ name, value }: TagEntry): TagRefusal | null {
  * Refuses a tag whose name is taken by a higher rank, since setting it would have no effect. As an
  * exception, an application may set the same value as an admin's expiring tag.
  */
-export function refuseOutranked(tag: TagEntry, existing: readonly TagEntry[]): TagRefusal | null {
+export function refuseOutranked(tag: RankedTag, existing: readonly RankedTag[]): TagRefusal | null {
   for (const other of existing.filter(({ name }) => name === tag.name)) {
     const isOutranked =
       other.rank === 'settings' ||
@@ -60,14 +60,14 @@ export function refuseOutranked(tag: TagEntry, existing: readonly TagEntry[]): T
 }
 
 /**
- * Refuses a change that would exceed the limits. `entries` are the tags after the change. For an
+ * Refuses a change that would exceed the limits. `tags` are those after the change. For an
  * admin's change we don't count the applications' tags, because we can evict them to make room.
  */
-export function refuseOverflow(entries: readonly TagEntry[], isAdmin: boolean): TagRefusal | null {
-  const counted = entries.filter(({ rank }) => !isAdmin || rank !== 'application');
+export function refuseOverflow(tags: readonly RankedTag[], isAdmin: boolean): TagRefusal | null {
+  const counted = tags.filter(({ rank }) => !isAdmin || rank !== 'application');
   const message =
-    counted.length > ENTRIES_MAX
-      ? `the processes on a host can hold at most ${ENTRIES_MAX} tags between them`
+    counted.length > RANKED_TAGS_MAX
+      ? `the processes on a host can hold at most ${RANKED_TAGS_MAX} tags between them`
       : validateRoom(counted);
   return message === null
     ? null
@@ -75,10 +75,10 @@ export function refuseOverflow(entries: readonly TagEntry[], isAdmin: boolean): 
 }
 
 /** Returns the refusal for a caller that wants to remove a tag, but holds none of that name. */
-export function removalRefusal(name: string, existing: readonly TagEntry[]): TagRefusal {
-  const other = existing.find((entry) => entry.name === name);
+export function removalRefusal(name: string, existing: readonly RankedTag[]): TagRefusal {
+  const other = existing.find((tag) => tag.name === name);
   if (other !== undefined) return tagTakenRefusal(other);
-  const names = [...new Set(existing.map((entry) => entry.name))];
+  const names = [...new Set(existing.map((tag) => tag.name))];
   const hint = names.length === 0 ? 'this host has no tags' : didYouMean(name, names);
   return {
     code: 'no-such-tag',
@@ -87,7 +87,7 @@ export function removalRefusal(name: string, existing: readonly TagEntry[]): Tag
   };
 }
 
-function tagTakenRefusal({ name, rank }: TagEntry): TagRefusal {
+function tagTakenRefusal({ name, rank }: RankedTag): TagRefusal {
   const code = 'tag-taken';
   if (rank === 'settings') {
     return {

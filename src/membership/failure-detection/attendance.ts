@@ -51,7 +51,7 @@ export class Attendance {
    */
   readonly #members: IdTable;
   readonly #incarnations: { readonly hi: Uint32Array; readonly lo: Uint32Array };
-  /** The members that we have found. Only the first `#presentCount` entries are in use. */
+  /** The members that we have found. Only the first `#presentCount` elements are in use. */
   readonly #present: Uint16Array;
   readonly #absent: IndexRotation;
   // Three subsets of `#absent`, in the order in which we call them: those that have sent us a

@@ -32,7 +32,7 @@ import {
   type ProbeState,
   type SuspicionEvidence,
 } from '../list/probe-record.ts';
-import type { DigestEntry, GossipStep } from '../messages.ts';
+import type { DigestItem, GossipStep } from '../messages.ts';
 import type { MembershipOptions } from '../options.ts';
 import { type DigestSender, FAN_OUT } from '../spreading/push-counters.ts';
 import { TRIES_PER_ABSENT } from './attendance.ts';
@@ -62,7 +62,7 @@ const PAUSE_THRESHOLD_MS = 250;
 interface PeerReport {
   readonly reporter: Member;
   readonly member: Member;
-  readonly entry: DigestEntry;
+  readonly item: DigestItem;
   /** Whether the reported counter was higher than ours. */
   readonly isNewer: boolean;
   /** Whether the peer says that the member has answered somebody. */
@@ -364,11 +364,11 @@ export class FailureDetector {
   }
 
   observeReport(report: PeerReport, step: GossipStep): void {
-    const { reporter, member, entry } = report;
+    const { reporter, member, item } = report;
     // Ignore what a member says about itself, and all reports from suspects. Otherwise, if hosts A
     // and B could send to us but not receive from us, each would keep reporting the other as alive.
     if (member === reporter || reporter.suspectSince !== null) return;
-    if (entry.isDoubted) this.#observePeerDoubt(report, step.now);
+    if (item.isDoubted) this.#observePeerDoubt(report, step.now);
     else if (report.isVouch) this.#observeVouch(report, step);
     else this.#observePeerHeartbeat(report, step);
   }
@@ -447,7 +447,7 @@ export class FailureDetector {
 
   #probeNotLive(count: number, step: GossipStep): void {
     for (const member of this.#list.notLive.next(count)) {
-      if (this.#mayNotFindUsAfterRestart(member)) this.#digests.sendProbeWithEntry(member, step);
+      if (this.#mayNotFindUsAfterRestart(member)) this.#digests.sendProbeWithItem(member, step);
       else this.queueProbe(member);
     }
   }
@@ -560,6 +560,6 @@ function isBeingProbed({ probe }: Member): boolean {
  * Returns when a reported heartbeat was sent. We take the earlier of two estimates, so that neither
  * a delayed packet nor an old counter passes for a sign of life.
  */
-function heartbeatSentAt({ member, entry }: PeerReport, now: MonotonicMs): number {
-  return Math.min(member.sentAtByCounter, now - entry.ageMs);
+function heartbeatSentAt({ member, item }: PeerReport, now: MonotonicMs): number {
+  return Math.min(member.sentAtByCounter, now - item.ageMs);
 }

@@ -5,7 +5,7 @@ import { shortKeyOf } from '../../base/pure/hash.ts';
 import type { Address } from '../../base/pure/ids.ts';
 import { COUNTER_TICK_MS } from '../../base/pure/monotonic.ts';
 import { Rotation } from '../../base/pure/rotation.ts';
-import type { DigestEntry } from '../messages.ts';
+import type { DigestItem } from '../messages.ts';
 import type { Member } from './member.ts';
 
 /** How long after its last heartbeat we normally keep a member that isn't live. */
@@ -51,7 +51,7 @@ export class ForgottenMembers {
    * look fresh, because B finds A's last packets in its socket when it wakes. So we check the
    * counter too.
    */
-  isOutdated({ incarnation, counter, ageMs }: DigestEntry): boolean {
+  isOutdated({ incarnation, counter, ageMs }: DigestItem): boolean {
     const lastCounter = this.#counters.get(shortKeyOf(incarnation)) ?? -1;
     return counter <= lastCounter || ageMs > FORGET_AFTER_MS;
   }

@@ -1,8 +1,8 @@
 // The table of all other members, with indexes so that lookups needn't scan it. member.ts describes
-// one entry, and merge.ts records the counters that we receive.
+// one record, and merge.ts records the counters that we receive.
 //
-// Each entry is one process, identified by its *incarnation*, so a host that has restarted has
-// several entries with one name. A member's *source* is the address that its packets come from,
+// Each record is one process, identified by its *incarnation*, so a host that has restarted has
+// several records with one name. A member's *source* is the address that its packets come from,
 // which may differ from the address that it advertises.
 
 import { type Incarnation, sameIncarnation, shortKeyOf } from '../../base/pure/hash.ts';
@@ -164,7 +164,7 @@ export class MemberList {
   }
 
   /**
-   * Updates the host's entry in `countedSuspects`. A host doesn't count if one of its processes is
+   * Updates the host's record in `countedSuspects`. A host doesn't count if one of its processes is
    * live, if its latest process has departed, or if the suspicion is too old.
    */
   #updateCountedSuspect(member: Member): void {

@@ -5,15 +5,15 @@
 import type { Incarnation } from '../../base/pure/hash.ts';
 import type { Address } from '../../base/pure/ids.ts';
 import { asMonotonic, LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
-import type { DigestEntry, Header } from '../messages.ts';
+import type { DigestItem, Header } from '../messages.ts';
 import type { Member } from './member.ts';
 import type { MemberList } from './member-list.ts';
 
 /** Records a heartbeat that a peer reports. Returns false if the counter isn't new to us. */
-export function mergeEntry(
+export function mergeDigestItem(
   list: MemberList,
   member: Member,
-  { counter, ageMs, load }: DigestEntry,
+  { counter, ageMs, load }: DigestItem,
   now: MonotonicMs,
 ): boolean {
   if (counter <= member.counter) return false;

@@ -18,7 +18,7 @@ import type { Member } from '../list/member.ts';
 import type { MemberList } from '../list/member-list.ts';
 import type { GossipStep } from '../messages.ts';
 import { Backoff } from './backoff.ts';
-import { type DigestSender, OTHER_ENTRIES_MAX } from './push-counters.ts';
+import { type DigestSender, OTHER_ITEMS_MAX } from './push-counters.ts';
 
 /**
  * The maximum number of digests in one reply. The asker then requests the changes that it lacks,
@@ -96,13 +96,13 @@ export class AntiEntropy {
     if (ours.every((checksum, bucket) => checksum === theirs[bucket])) return;
     const firstBucket = this.#random.below(ours.length);
     const members: Member[] = [];
-    for (let i = 0; i < ours.length && members.length < DIGESTS_MAX * OTHER_ENTRIES_MAX; i++) {
+    for (let i = 0; i < ours.length && members.length < DIGESTS_MAX * OTHER_ITEMS_MAX; i++) {
       const bucket = (firstBucket + i) % ours.length;
       if (ours[bucket] !== theirs[bucket]) members.push(...this.#list.inBucket(bucket));
     }
-    // Send at least one digest. Each includes our own entry, which may be the only difference.
+    // Send at least one digest. Each includes our own item, which may be the only difference.
     for (let i = 0; i < DIGESTS_MAX && (i === 0 || members.length > 0); i++) {
-      this.#digests.sendNewsAbout([to], members.splice(0, OTHER_ENTRIES_MAX), step);
+      this.#digests.sendNewsAbout([to], members.splice(0, OTHER_ITEMS_MAX), step);
     }
   }
 }

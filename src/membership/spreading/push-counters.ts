@@ -3,7 +3,7 @@
 // Once per gossip round (a second by default), we *push* a digest to a random peer. The digest has
 // to fit in one datagram, so in a large cluster it may take minutes until we mention a given
 // member. Some things can't wait. For example, when we *doubt* that a member is alive, we want our
-// peers to probe it. Urgent entries go to a few random peers right away as *news*, and each peer
+// peers to probe it. Urgent items go to a few random peers right away as *news*, and each peer
 // passes them on. News reaches about 19 in 20 members, and anti-entropy.ts covers the rest.
 
 import type { Address } from '../../base/pure/ids.ts';
@@ -13,7 +13,7 @@ import { Rotation } from '../../base/pure/rotation.ts';
 import type { LocalMember } from '../list/local-member.ts';
 import type { Member } from '../list/member.ts';
 import type { MemberList } from '../list/member-list.ts';
-import { type DigestEntry, type GossipStep, LIST_LIMITS } from '../messages.ts';
+import { type DigestItem, type GossipStep, LIST_LIMITS } from '../messages.ts';
 import { complainIfUnreachable } from './address-check.ts';
 import { Vouches } from './vouches.ts';
 
@@ -26,8 +26,8 @@ export const FAN_OUT = 3;
  * cover live members.
  */
 const SUSPECTS_PER_PUSH = 12;
-/** How many other members fit in a digest. One entry is our own. */
-export const OTHER_ENTRIES_MAX = LIST_LIMITS.entriesMax - 1;
+/** How many other members fit in a digest. One item is our own. */
+export const OTHER_ITEMS_MAX = LIST_LIMITS.entriesMax - 1;
 
 export class DigestSender {
   readonly vouches: Vouches;
@@ -46,7 +46,7 @@ export class DigestSender {
     this.#cursor = random.below(LIST_LIMITS.membersMax);
   }
 
-  /** Queues this member's entry to be sent as news. */
+  /** Queues this member's item to be sent as news. */
   announce(member: Member): void {
     this.#unsentNews.add(member);
   }
@@ -57,7 +57,7 @@ export class DigestSender {
 
   /** Sends a batch of queued news to random peers, and notes whom we have told of each doubt. */
   sendNews(step: GossipStep): void {
-    const batch = this.#unsentNews.next(OTHER_ENTRIES_MAX);
+    const batch = this.#unsentNews.next(OTHER_ITEMS_MAX);
     const peers = this.randomAddresses(FAN_OUT);
     this.sendNewsAbout(peers, batch, step);
     for (const member of batch) {
@@ -72,11 +72,11 @@ export class DigestSender {
    */
   sendVouches(step: GossipStep): void {
     for (const [peer, members] of this.vouches.takeUnsent()) {
-      const entries = [...members].slice(0, LIST_LIMITS.entriesMax).map((member) => ({
-        ...digestEntryOf(member, step.now),
+      const items = [...members].slice(0, LIST_LIMITS.entriesMax).map((member) => ({
+        ...digestItemOf(member, step.now),
         ageMs: step.now - this.vouches.answeredAt(member),
       }));
-      step.send([peer], { kind: 'vouch', entries });
+      step.send([peer], { kind: 'vouch', entries: items });
     }
   }
 
@@ -89,23 +89,23 @@ export class DigestSender {
    */
   nextPushMembers(): Member[] {
     const members = new Set(this.#list.nextCountedSuspects(SUSPECTS_PER_PUSH));
-    while (members.size < Math.min(this.#list.size, OTHER_ENTRIES_MAX)) {
+    while (members.size < Math.min(this.#list.size, OTHER_ITEMS_MAX)) {
       this.#cursor = (this.#cursor + 1) % this.#list.size;
       members.add(this.#list.at(this.#cursor)!);
     }
     return [...members];
   }
 
-  /** Sends a probe, which is a push with only our own entry. */
+  /** Sends a probe, which is a push with only our own item. */
   sendProbe(to: Member, step: GossipStep): void {
     this.sendPush(to, [], null, step);
   }
 
   /**
-   * Probes a member that we list as departed. We include our entry for the member, so that it can
+   * Probes a member that we list as departed. We include our item for the member, so that it can
    * correct us if it's still running.
    */
-  sendProbeWithEntry(to: Member, step: GossipStep): void {
+  sendProbeWithItem(to: Member, step: GossipStep): void {
     this.sendPush(to, [to], null, step);
   }
 
@@ -116,8 +116,8 @@ export class DigestSender {
     step: GossipStep,
   ): void {
     complainIfUnreachable(to, this.#list, step);
-    const entries = this.#digestOf(members, step.now);
-    step.send([to.info.address], { kind: 'push', entries, checksum });
+    const items = this.#digestOf(members, step.now);
+    step.send([to.info.address], { kind: 'push', entries: items, checksum });
   }
 
   sendNewsAbout(to: readonly Address[], members: readonly Member[], step: GossipStep): void {
@@ -125,40 +125,40 @@ export class DigestSender {
   }
 
   /**
-   * Returns the entries for our answer to a push. Our own entry comes first. A pushed member is
+   * Returns the items for our answer to a push. Our own item comes first. A pushed member is
    * included if we have newer data about it, or if we suspect it and the sender doesn't doubt it.
    */
-  entriesForAnswer(pushed: readonly DigestEntry[], now: MonotonicMs): DigestEntry[] {
+  itemsForAnswer(pushed: readonly DigestItem[], now: MonotonicMs): DigestItem[] {
     const members = pushed
-      .map((entry) => {
-        const member = this.#list.get(entry.incarnation);
-        return member !== undefined && isWorthAnswering(member, entry) ? member : null;
+      .map((item) => {
+        const member = this.#list.get(item.incarnation);
+        return member !== undefined && isWorthAnswering(member, item) ? member : null;
       })
       .filter((member) => member !== null);
     return this.#digestOf(members, now);
   }
 
-  #digestOf(members: readonly Member[], now: MonotonicMs): DigestEntry[] {
-    const others = members.slice(0, OTHER_ENTRIES_MAX).map((member) => digestEntryOf(member, now));
-    return [this.ownEntry(now), ...others];
+  #digestOf(members: readonly Member[], now: MonotonicMs): DigestItem[] {
+    const others = members.slice(0, OTHER_ITEMS_MAX).map((member) => digestItemOf(member, now));
+    return [this.ownItem(now), ...others];
   }
 
-  ownEntry(now: MonotonicMs): DigestEntry {
+  ownItem(now: MonotonicMs): DigestItem {
     const { incarnation, load, values } = this.#self;
     const counter = this.#self.counterAt(now);
     return { incarnation, counter, ageMs: 0, load, version: values.version, isDoubted: false };
   }
 }
 
-/** Returns a member's entry. Its age is the time since the member's last known heartbeat. */
-export function digestEntryOf(member: Member, now: MonotonicMs): DigestEntry {
+/** Returns a member's item. Its age is the time since the member's last known heartbeat. */
+export function digestItemOf(member: Member, now: MonotonicMs): DigestItem {
   const { incarnation, counter, load, values, isDoubted } = member;
   const ageMs = Math.max(0, now - member.sentAtByAge);
   return { incarnation, counter, ageMs, load, version: values.version, isDoubted };
 }
 
-/** Whether our answer to a pushed entry should mention this member. */
-function isWorthAnswering(ours: Member, theirs: DigestEntry): boolean {
+/** Whether our answer to a pushed item should mention this member. */
+function isWorthAnswering(ours: Member, theirs: DigestItem): boolean {
   // Mention a suspect that the sender doesn't doubt, so that it probes that member too.
   if (ours.suspectSince !== null && !theirs.isDoubted) return true;
   return ours.counter > theirs.counter || ours.values.version > theirs.version;

@@ -13,9 +13,9 @@ import { checksumOf } from '../list/checksums.ts';
 import type { LocalMember } from '../list/local-member.ts';
 import { DEPARTED, Member } from '../list/member.ts';
 import type { MemberList } from '../list/member-list.ts';
-import { mergeEntry } from '../list/merge.ts';
+import { mergeDigestItem } from '../list/merge.ts';
 import {
-  type DigestEntry,
+  type DigestItem,
   type GossipStep,
   LIST_LIMITS,
   type MemberDelta,
@@ -25,7 +25,7 @@ import {
 import { validateValues } from '../values/value-limits.ts';
 import { type ValueChanges, Values } from '../values/values.ts';
 import { Backoff } from './backoff.ts';
-import { type DigestSender, digestEntryOf, FAN_OUT } from './push-counters.ts';
+import { type DigestSender, digestItemOf, FAN_OUT } from './push-counters.ts';
 
 /** What's left of a datagram after the header and the encryption. */
 const DATAGRAM_PAYLOAD_BYTES = LIST_LIMITS.datagramBytesMax - 120;
@@ -80,7 +80,7 @@ export class Replicator {
    * Requests deltas for the members of which the peer has newer values than we do. Returns whether
    * we sent a request.
    */
-  requestDeltas(peer: Address, offered: readonly DigestEntry[], step: GossipStep): boolean {
+  requestDeltas(peer: Address, offered: readonly DigestItem[], step: GossipStep): boolean {
     const wanted = offered
       .map(({ incarnation, version: theirs }) => {
         const version = this.#list.get(incarnation)?.values.version ?? 0;
@@ -114,9 +114,9 @@ export class Replicator {
   /** Sends a peer one of our own values and all later changes, unasked. */
   sendOwnValue(key: string, to: Address, step: GossipStep): void {
     const { incarnation, values } = this.#self;
-    const entry = values.entry(key);
-    if (entry !== undefined) {
-      this.answerRequest(to, [{ incarnation, version: entry.version - 1 }], step);
+    const versioned = values.find(key);
+    if (versioned !== undefined) {
+      this.answerRequest(to, [{ incarnation, version: versioned.version - 1 }], step);
     }
   }
 
@@ -173,18 +173,18 @@ export class Replicator {
    * changed nothing or was refused.
    */
   #applyDelta(update: MemberDelta, previousValues: Values, step: GossipStep): Member | null {
-    const { clusterHash, entry, delta } = update;
-    const identity = update.identity ?? this.#list.get(entry.incarnation);
+    const { clusterHash, entry: item, delta } = update;
+    const identity = update.identity ?? this.#list.get(item.incarnation);
     const values = previousValues.merge(delta, step.now);
     if (values === previousValues || identity === undefined) return null;
     if (validateValues(values) !== null) {
       step.drop('invalid-values');
       return null;
     }
-    const sentAtByAge = asMonotonic(step.now - entry.ageMs);
+    const sentAtByAge = asMonotonic(step.now - item.ageMs);
     const candidate = new Member(
       identity.id,
-      entry.incarnation,
+      item.incarnation,
       identity.info,
       clusterHash,
       sentAtByAge,
@@ -200,7 +200,7 @@ export class Replicator {
     if (member.directAt === LONG_AGO || member.clusterHash === 0) {
       this.#list.setCluster(member, clusterHash);
     }
-    mergeEntry(this.#list, member, entry, step.now);
+    mergeDigestItem(this.#list, member, item, step.now);
     this.#list.markChanged(member);
     return member;
   }
@@ -210,9 +210,8 @@ export class Replicator {
     // Include the info in a full copy, and in every delta if the info has ever changed. We don't
     // record when it changed, so we can't tell whether the receiver has it.
     const identity = since > 0 && info.meta.version === 1 ? null : { id, info };
-    const entry =
-      member instanceof Member ? digestEntryOf(member, now) : this.#digests.ownEntry(now);
-    return { identity, clusterHash, entry, delta: values.deltaSince(since, now) };
+    const item = member instanceof Member ? digestItemOf(member, now) : this.#digests.ownItem(now);
+    return { identity, clusterHash, entry: item, delta: values.deltaSince(since, now) };
   }
 }
 
@@ -247,7 +246,7 @@ function splitIntoBatches(deltas: readonly MemberDelta[], bytesMax: number): Mem
 
 /** Returns an upper bound on the encoded size. The numbers cover ids, ages and length prefixes. */
 function encodedBytesMax({ identity, delta }: MemberDelta): number {
-  // No entry has a higher version than the delta, so this size is enough for all of them.
+  // No value has a higher version than the delta, so this size is enough for all of them.
   const versionBytes = delta.version < 2 ** 7 ? 1 : 9;
   let bytes = 43 + versionBytes * (3 + delta.changed.length + delta.kept.length);
   for (const { key, value, ageMs } of delta.changed) {

@@ -24,7 +24,7 @@ export function tagKey(name: string): string {
 
 /** Returns the tags among a member's values, sorted by name. */
 export function tagsOf(values: Values): [name: string, value: string][] {
-  return values.entries
+  return values.all
     .filter(({ key }) => key.startsWith(PREFIX))
     .sort((a, b) => (a.key < b.key ? -1 : 1))
     .map(({ key, value }) => [key.slice(PREFIX.length), value]);

@@ -18,13 +18,13 @@ const KEY_PATTERN = /^[A-Za-z0-9._/-]+$/;
 /** Returns why these values are not allowed, or null. */
 export function validateValues(values: Values): Refusal {
   const { countMax, keyBytesMax, valueBytesMax, totalBytesMax } = VALUE_LIMITS;
-  const { entries } = values;
+  const { all } = values;
   const tagProblem = validateTagList(tagsOf(values));
   if (tagProblem !== null) return tagProblem;
-  if (entries.length > countMax) return `a host can publish at most ${countMax} values`;
-  if (new Set(entries.map(({ key }) => key)).size < entries.length) return 'a key appears twice';
+  if (all.length > countMax) return `a host can publish at most ${countMax} values`;
+  if (new Set(all.map(({ key }) => key)).size < all.length) return 'a key appears twice';
   let totalBytes = 0;
-  for (const { key, value } of entries) {
+  for (const { key, value } of all) {
     if (key.length > keyBytesMax || !KEY_PATTERN.test(key)) {
       return `${JSON.stringify(key)} is not a valid key`;
     }

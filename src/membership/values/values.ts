@@ -4,21 +4,22 @@
 // their copies with *deltas*, the changes since some version.
 //
 // A deletion usually needs a tombstone, which has to be kept until every member has seen it. Our
-// deltas instead list the entries that survive, and any other entry was deleted. So there are no
+// deltas instead list the values that survive, and any other value was deleted. So there are no
 // tombstones to clean up, and a copy is always a state that the writer really had.
 
 import { asMonotonic, type MonotonicMs } from '../../base/pure/monotonic.ts';
 
-export interface Entry {
+/** One value with its key. */
+export interface VersionedValue {
   readonly key: string;
   readonly value: string;
-  /** The version at which the entry was set. No two entries of a member share one. */
+  /** The version at which the value was set. No two values of a member share one. */
   readonly version: number;
   /** When the owner set it, by our clock. */
   readonly setAt: MonotonicMs;
 }
 
-export interface DeltaEntry extends Omit<Entry, 'setAt'> {
+export interface DeltaValue extends Omit<VersionedValue, 'setAt'> {
   readonly ageMs: number;
 }
 
@@ -26,8 +27,8 @@ export interface Delta {
   /** The delta only makes sense to a receiver that has at least this version. */
   readonly since: number;
   readonly version: number;
-  readonly changed: readonly DeltaEntry[];
-  /** The versions of the older entries that still exist. */
+  readonly changed: readonly DeltaValue[];
+  /** The versions of the older values that still exist. */
   readonly kept: readonly number[];
 }
 
@@ -44,19 +45,19 @@ const REWRITE_VERSION_MAX = 2 ** 52;
 export class Values {
   static readonly NONE = new Values(0, []);
   readonly version: number;
-  readonly entries: readonly Entry[];
+  readonly all: readonly VersionedValue[];
 
-  private constructor(version: number, entries: readonly Entry[]) {
+  private constructor(version: number, all: readonly VersionedValue[]) {
     this.version = version;
-    this.entries = entries;
+    this.all = all;
   }
 
-  entry(key: string): Entry | undefined {
-    return this.entries.find((entry) => entry.key === key);
+  find(key: string): VersionedValue | undefined {
+    return this.all.find((versioned) => versioned.key === key);
   }
 
   get(key: string): string | undefined {
-    return this.entry(key)?.value;
+    return this.find(key)?.value;
   }
 
   /** Returns a copy with these changes, or the same object if they change nothing. */
@@ -65,29 +66,29 @@ export class Values {
     for (const [key, value] of Object.entries(changes)) {
       if ((values.get(key) ?? null) === value) continue;
       const version = values.version + 1;
-      const entries = values.entries.filter((entry) => entry.key !== key);
-      if (value !== null) entries.push({ key, value, version, setAt: now });
-      values = new Values(version, entries);
+      const all = values.all.filter((versioned) => versioned.key !== key);
+      if (value !== null) all.push({ key, value, version, setAt: now });
+      values = new Values(version, all);
     }
     return values;
   }
 
   withNextVersion(): Values {
-    return new Values(this.version + 1, this.entries);
+    return new Values(this.version + 1, this.all);
   }
 
-  /** Returns the same entries with versions above `version`, so that they replace older copies. */
+  /** Returns the same values with versions above `version`, so that they replace older copies. */
   rewrittenAfter(version: number): Values {
     const firstVersion = Math.min(version, REWRITE_VERSION_MAX) + 1;
-    const entries = this.entries.map((entry, i) => ({ ...entry, version: firstVersion + i }));
-    return new Values(firstVersion + entries.length, entries);
+    const all = this.all.map((versioned, i) => ({ ...versioned, version: firstVersion + i }));
+    return new Values(firstVersion + all.length, all);
   }
 
   /** Returns the delta that brings a copy at version `since` up to date. */
   deltaSince(since: number, now: MonotonicMs): Delta {
-    const changed: DeltaEntry[] = [];
+    const changed: DeltaValue[] = [];
     const kept: number[] = [];
-    for (const { key, value, version, setAt } of this.entries) {
+    for (const { key, value, version, setAt } of this.all) {
       if (version > since) changed.push({ key, value, version, ageMs: Math.max(0, now - setAt) });
       else kept.push(version);
     }
@@ -100,10 +101,10 @@ export class Values {
    */
   merge({ since, version, changed, kept }: Delta, now: MonotonicMs): Values {
     if (version <= this.version || since > this.version) return this;
-    const entries = this.entries.filter((entry) => kept.includes(entry.version));
-    for (const { ageMs, ...entry } of changed) {
-      entries.push({ ...entry, setAt: asMonotonic(now - ageMs) });
+    const all = this.all.filter((versioned) => kept.includes(versioned.version));
+    for (const { ageMs, ...versioned } of changed) {
+      all.push({ ...versioned, setAt: asMonotonic(now - ageMs) });
     }
-    return new Values(version, entries);
+    return new Values(version, all);
   }
 }

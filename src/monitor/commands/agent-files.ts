@@ -80,9 +80,9 @@ function keyFileOf(unit: UnitProperties, settingsFile: string): string | null {
   // When we run as root, `readConfigFile` rejects a file that another user owns. Such a file can be
   // legitimate, since a systemd credential may belong to the agent's user.
   if (statSync(settingsFile).uid !== 0) return null;
-  const { entries } = readConfigFile(settingsFile);
+  const { settings } = readConfigFile(settingsFile);
   const setting = (name: string): string | undefined =>
-    unitSetting(unit, name) ?? entries.get(name)?.value?.toString();
+    unitSetting(unit, name) ?? settings.get(name)?.value?.toString();
   const keyring = keyringPath(setting('state-dir') ?? STATE_DIR);
   if (setting('role') !== 'gossip' && existsSync(keyring)) return keyring;
   return setting('key-file') ?? DEFAULT_KEY_FILE;

@@ -9,7 +9,13 @@
 import { FAILING_TAG_PREFIX } from '../../agent/tags/host-tags.ts';
 import type { HostProblemJson } from '../../api-types.ts';
 import { COUNTER_TICK_MS } from '../../base/pure/monotonic.ts';
-import type { Entry, Measurements, MemberRow, MonotonicMs, NodeView } from '../../quorum/index.ts';
+import type {
+  Measurements,
+  MemberRow,
+  MonotonicMs,
+  NodeView,
+  VersionedValue,
+} from '../../quorum/index.ts';
 import { formatNames } from '../overview/timeline.ts';
 
 /**
@@ -68,7 +74,7 @@ function failingChecks(view: NodeView, now: MonotonicMs): Map<string, FailingChe
     .filter((host) => uptimeMsOf(view.measure(host, now)) >= APP_STARTUP_MS);
   const checks = new Map<string, FailingCheck[]>();
   for (const { name, values } of hosts) {
-    for (const { key, setAt } of values.entries.filter(isFailingTagMark)) {
+    for (const { key, setAt } of values.all.filter(isFailingTagMark)) {
       const tag = key.slice(FAILING_TAG_PREFIX.length);
       if (!checks.has(tag)) checks.set(tag, []);
       checks.get(tag)!.push({ host: name, since: setAt });
@@ -78,10 +84,10 @@ function failingChecks(view: NodeView, now: MonotonicMs): Map<string, FailingChe
 }
 
 function hasFailingCheck({ isGossipOnly, isReachable, values }: MemberRow): boolean {
-  return isGossipOnly && isReachable && values.entries.some(isFailingTagMark);
+  return isGossipOnly && isReachable && values.all.some(isFailingTagMark);
 }
 
-function isFailingTagMark({ key }: Entry): boolean {
+function isFailingTagMark({ key }: VersionedValue): boolean {
   return key.startsWith(FAILING_TAG_PREFIX);
 }
 

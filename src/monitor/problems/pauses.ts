@@ -137,8 +137,8 @@ function shownPause(view: NodeView, host: string, now: MonotonicMs) {
 }
 
 function readPause(view: NodeView, host: string, key: string, now: MonotonicMs) {
-  const entry = view.member(host, now)?.values.entry(key);
-  const [, ms, profile] = /^(\d{1,12}) (\w+)/.exec(entry?.value ?? '') ?? [];
-  if (entry === undefined || ms === undefined) return null;
-  return { host, ms: Number(ms), profile, ageMs: Math.max(0, now - entry.setAt) };
+  const versioned = view.member(host, now)?.values.find(key);
+  const [, ms, profile] = /^(\d{1,12}) (\w+)/.exec(versioned?.value ?? '') ?? [];
+  if (versioned === undefined || ms === undefined) return null;
+  return { host, ms: Number(ms), profile, ageMs: Math.max(0, now - versioned.setAt) };
 }

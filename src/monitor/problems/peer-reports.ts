@@ -57,12 +57,12 @@ export class PeerReports {
     const shared = takeWhileFits(candidates, PROBLEMS_BYTES_MAX, (problem) =>
       Buffer.byteLength(JSON.stringify(problem)),
     );
-    const entry = this.values.publishedValues()?.entry(PROBLEMS_KEY);
-    if (entry === undefined && shared.length === 0) return;
-    const isRecent = entry !== undefined && this.values.ageMsOf(entry) < REWORD_INTERVAL_MS;
+    const versioned = this.values.publishedValues()?.find(PROBLEMS_KEY);
+    if (versioned === undefined && shared.length === 0) return;
+    const isRecent = versioned !== undefined && this.values.ageMsOf(versioned) < REWORD_INTERVAL_MS;
     if (
       isRecent &&
-      identityOf(this.values.parse(entry, parseProblems) ?? []) === identityOf(shared)
+      identityOf(this.values.parse(versioned, parseProblems) ?? []) === identityOf(shared)
     ) {
       return;
     }
@@ -76,7 +76,7 @@ export class PeerReports {
     // so we keep those problems.
     const areSessionsCurrent = this.#deps.view().state !== 'fenced';
     return peersOf(this.#deps).flatMap(({ name, values, hasSession }) => {
-      const problems = this.values.parse(values.entry(PROBLEMS_KEY), parseProblems) ?? [];
+      const problems = this.values.parse(values.find(PROBLEMS_KEY), parseProblems) ?? [];
       return problems
         .filter(
           (problem) => !(areSessionsCurrent && hasSession && kindOf(problem).isEndedByJoining),

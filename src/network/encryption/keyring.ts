@@ -17,7 +17,7 @@
 
 import { Key, keyIdText } from './cluster-key.ts';
 
-export interface KeyringEntry {
+export interface HeldKey {
   readonly id: number;
   readonly key: Key;
   /** When the key was added, in wall-clock time, or null if we don't know. */
@@ -46,9 +46,9 @@ type ParseResult =
   | { readonly kind: 'unreadable'; readonly reason: string };
 
 export class Keyring {
-  readonly all: readonly KeyringEntry[];
+  readonly all: readonly HeldKey[];
 
-  constructor(all: readonly KeyringEntry[]) {
+  constructor(all: readonly HeldKey[]) {
     this.all = all;
   }
 
@@ -58,17 +58,17 @@ export class Keyring {
   }
 
   /**
-   * Creates the entry for a key that a member has generated for a rotation. An attacker with a
-   * leaked key could offer a key too, and must not gain lasting access that way. So the entry
+   * Returns how we hold a key that a member has generated for a rotation. An attacker with a
+   * leaked key could offer a key too, and must not gain lasting access that way. So the key
    * expires unless the cluster chooses the key.
    */
-  static offer(key: Key, nowMs: number): KeyringEntry {
+  static offer(key: Key, nowMs: number): HeldKey {
     return { id: key.id, key, sinceMs: nowMs, dropAtMs: nowMs + OFFERED_MS, isShared: true };
   }
 
   /** Parses the text format. Empty lines and lines that start with `#` are skipped. */
   static parse(text: string): ParseResult {
-    const entries: KeyringEntry[] = [];
+    const keys: HeldKey[] = [];
     for (const [i, line] of text.split('\n').entries()) {
       const [keyText = '', ...attributes] = line.trim().split(/\s+/);
       if (keyText === '' || keyText.startsWith('#')) continue;
@@ -78,7 +78,7 @@ export class Keyring {
         return unreadable(`line ${i + 1} is not a key, which has 44 characters of base64`);
       }
       const { id } = key;
-      if (entries.some((other) => other.id === id)) {
+      if (keys.some((other) => other.id === id)) {
         return unreadable(`line ${i + 1} repeats the key ${keyIdText(id)}`);
       }
       const since = parseTimeAttribute(attributes, 'since=');
@@ -87,13 +87,13 @@ export class Keyring {
         return unreadable(`line ${i + 1} has an invalid time`);
       }
       const isShared = attributes.includes('shared');
-      entries.push({ id, key, sinceMs: since, dropAtMs: drop, isShared });
+      keys.push({ id, key, sinceMs: since, dropAtMs: drop, isShared });
     }
-    if (entries.length === 0) return unreadable('it contains no key');
-    if (entries.length > KEYS_MAX) {
-      return unreadable(`it has ${entries.length} keys, and ${KEYS_MAX} is the maximum`);
+    if (keys.length === 0) return unreadable('it contains no key');
+    if (keys.length > KEYS_MAX) {
+      return unreadable(`it has ${keys.length} keys, and ${KEYS_MAX} is the maximum`);
     }
-    return { kind: 'keyring', keyring: new Keyring(entries) };
+    return { kind: 'keyring', keyring: new Keyring(keys) };
   }
 
   /** Returns the keyring in the text format, which includes the secrets. */
@@ -109,34 +109,34 @@ export class Keyring {
   }
 
   /** The key that we encrypt with. */
-  get first(): KeyringEntry {
+  get first(): HeldKey {
     return this.all[0]!;
   }
 
-  get(id: number): KeyringEntry | undefined {
-    return this.all.find((entry) => entry.id === id);
+  get(id: number): HeldKey | undefined {
+    return this.all.find((held) => held.id === id);
   }
 
   /**
-   * Returns the keyring with `entry` added, or null if there is no room.
+   * Returns the keyring with `held` added, or null if there is no room.
    *
-   * - If we already have the key, an entry that was added by hand replaces ours. An offer changes
+   * - If we already have the key, a copy that was added by hand replaces ours. An offer changes
    *   nothing, so it can't make our key shared or short-lived.
    * - A full keyring drops the key that expires soonest, if any expires.
    */
-  add(entry: KeyringEntry): Keyring | null {
-    const existing = this.get(entry.id);
+  add(held: HeldKey): Keyring | null {
+    const existing = this.get(held.id);
     if (existing !== undefined) {
-      if (entry.isShared) return this;
-      return new Keyring(this.all.map((other) => (other === existing ? entry : other)));
+      if (held.isShared) return this;
+      return new Keyring(this.all.map((other) => (other === existing ? held : other)));
     }
-    if (this.all.length < KEYS_MAX) return new Keyring([...this.all, entry]);
+    if (this.all.length < KEYS_MAX) return new Keyring([...this.all, held]);
 
     const [soonestToExpire] = this.all
       .slice(1)
       .filter(({ dropAtMs }) => dropAtMs !== null)
       .sort((a, b) => a.dropAtMs! - b.dropAtMs!);
-    return soonestToExpire === undefined ? null : this.drop(soonestToExpire.id).add(entry);
+    return soonestToExpire === undefined ? null : this.drop(soonestToExpire.id).add(held);
   }
 
   /**
@@ -158,14 +158,14 @@ export class Keyring {
 
   /** Returns the keyring without the key `id`. The first key is never dropped. */
   drop(id: number): Keyring {
-    return new Keyring(this.all.filter((entry) => entry === this.first || entry.id !== id));
+    return new Keyring(this.all.filter((held) => held === this.first || held.id !== id));
   }
 
   /**
    * The keys that members have offered, but that the cluster hasn't chosen. Retired keys may be
    * shared too, so we recognize an offered key by its short lifetime.
    */
-  get offered(): readonly KeyringEntry[] {
+  get offered(): readonly HeldKey[] {
     return this.all
       .slice(1)
       .filter(
@@ -174,24 +174,24 @@ export class Keyring {
   }
 
   /** Keys that we used to encrypt with, and accept until they expire. */
-  get retired(): readonly KeyringEntry[] {
+  get retired(): readonly HeldKey[] {
     const { offered } = this;
-    return this.all.slice(1).filter((entry) => entry.dropAtMs !== null && !offered.includes(entry));
+    return this.all.slice(1).filter((held) => held.dropAtMs !== null && !offered.includes(held));
   }
 
   /** The key that an operator has replaced by hand, but not yet dropped. It may have leaked. */
-  get replacedByHand(): KeyringEntry | undefined {
+  get replacedByHand(): HeldKey | undefined {
     return this.first.isShared ? undefined : this.retired[0];
   }
 
   /** A key that an operator has added, but not yet switched to. */
-  get pending(): KeyringEntry | undefined {
+  get pending(): HeldKey | undefined {
     return this.all.slice(1).find(({ dropAtMs }) => dropAtMs === null);
   }
 
   withoutExpired(nowMs: number): Keyring {
     const unexpired = this.all.filter(
-      (entry) => entry === this.first || entry.dropAtMs === null || entry.dropAtMs > nowMs,
+      (held) => held === this.first || held.dropAtMs === null || held.dropAtMs > nowMs,
     );
     return unexpired.length === this.all.length ? this : new Keyring(unexpired);
   }

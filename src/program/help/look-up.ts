@@ -1,11 +1,11 @@
 // Finds a word in the manual, for `quorate help WORD`. For each spelling of the word, we look for
-// table rows that define it (*entries*, see sections.ts), and then for sections with that title.
-// Failing that, we list the sections that mention the word.
+// table rows that define it (*definitions*, see sections.ts), and then for sections with that
+// title. Failing that, we list the sections that mention the word.
 //
 // We compare words by their *key*, a normalized form that ignores case and most punctuation.
 
-import { INDENT, renderEntry, renderPage, renderText } from './render-page.ts';
-import { cellsOf, type ManualEntry, type Section } from './sections.ts';
+import { INDENT, renderDefinition, renderPage, renderText } from './render-page.ts';
+import { cellsOf, type ManualDefinition, type Section } from './sections.ts';
 
 /** The maximum number of sections that `findMentions` quotes. They fill about one screen. */
 const MENTIONS_MAX = 6;
@@ -63,26 +63,28 @@ function spellingsOf(word: string): string[] {
   ];
 }
 
-/** Returns the rendered table entries that define `key`, each with its page and section. */
+/** Returns the rendered table rows that define `key`, each with its page and section. */
 function findDefinitions(key: string, sections: readonly Section[]): string[] {
   const matches = sections.flatMap((section) =>
-    section.entries.filter((entry) => defines(entry, key)).map((entry) => ({ section, entry })),
+    section.definitions
+      .filter((definition) => defines(definition, key))
+      .map((definition) => ({ section, definition })),
   );
   // Several commands may have the same option, so we show each description only once.
   const distinct = matches.filter(
-    ({ entry }, i) =>
-      i === matches.findIndex((other) => other.entry.details[0] === entry.details[0]),
+    ({ definition }, i) =>
+      i === matches.findIndex((other) => other.definition.details[0] === definition.details[0]),
   );
-  return distinct.map(({ section, entry }) =>
-    renderEntry(entry, `(${section.page}: ${section.title})`),
+  return distinct.map(({ section, definition }) =>
+    renderDefinition(definition, `(${section.page}: ${section.title})`),
   );
 }
 
 /**
- * Returns whether `key` matches one of the entry's names, alone ("2") or with its kind ("exit code
- * 2").
+ * Returns whether `key` matches one of the definition's names, alone ("2") or with its kind ("exit
+ * code 2").
  */
-function defines({ kind, names }: ManualEntry, key: string): boolean {
+function defines({ kind, names }: ManualDefinition, key: string): boolean {
   return names.some((name) => keyOf(name) === key || keyOf(`${kind} ${name}`) === key);
 }
 

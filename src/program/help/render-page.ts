@@ -1,9 +1,9 @@
 // Adapts the manual's Markdown to a terminal, which can't follow links or wrap a table's cells. A
 // link to a page becomes a `quorate help` command. A table that defines words becomes a list, with
-// one *entry* for each row (sections.ts).
+// one *definition* for each row (sections.ts).
 
 import { wrapWords } from '../../cli/layout.ts';
-import { entriesOf, type ManualEntry } from './sections.ts';
+import { definitionsOf, type ManualDefinition } from './sections.ts';
 
 const LINE_WIDTH = 80;
 export const INDENT = '    ';
@@ -22,8 +22,10 @@ const WORD = /(?:`[^`\n]*`|\S)+/g;
  */
 export function renderPage(markdown: string): string {
   return markdown.replace(PARAGRAPH, (paragraph) => {
-    const entries = entriesOf(paragraph);
-    if (entries.length > 0) return entries.map((entry) => renderEntry(entry)).join('\n');
+    const definitions = definitionsOf(paragraph);
+    if (definitions.length > 0) {
+      return definitions.map((definition) => renderDefinition(definition)).join('\n');
+    }
     const isTable = paragraph.startsWith('|');
     if (isTable || renderLinks(paragraph) === paragraph) return renderLinks(paragraph);
     const marker = LIST_MARKER.exec(paragraph)?.[0] ?? '';
@@ -31,8 +33,10 @@ export function renderPage(markdown: string): string {
   });
 }
 
-/** Renders an entry as a heading with indented details. `location` is appended to the heading. */
-export function renderEntry({ title, details }: ManualEntry, location = ''): string {
+/**
+ * Renders a definition as a heading with indented details. `location` is appended to the heading.
+ */
+export function renderDefinition({ title, details }: ManualDefinition, location = ''): string {
   const heading = renderText(`${title} ${location}`, '');
   return [heading, ...details.map((detail) => renderText(detail, INDENT))].join('\n');
 }

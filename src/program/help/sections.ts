@@ -1,5 +1,6 @@
-// Splits the manual into sections and entries, which `quorate help WORD` searches. An *entry* is a
-// row of a *table of definitions*: a table with one of the `DEFINING_HEADERS`, such as "Meaning".
+// Splits the manual into sections and definitions, which `quorate help WORD` searches. A
+// *definition* is a row of a *table of definitions*: a table with one of the `DEFINING_HEADERS`,
+// such as "Meaning".
 
 export interface Section {
   /** The section's page, as the TOPIC of `quorate help TOPIC`. */
@@ -7,11 +8,11 @@ export interface Section {
   readonly title: string;
   /** The section's text, up to the next heading of any level. */
   readonly markdown: string;
-  readonly entries: readonly ManualEntry[];
+  readonly definitions: readonly ManualDefinition[];
 }
 
 /** A row of a table of definitions. */
-export interface ManualEntry {
+export interface ManualDefinition {
   /** The first column's header, such as `Exit code`. */
   readonly kind: string;
   /** The row's first cell. */
@@ -39,13 +40,13 @@ export function sectionsOf(pages: ReadonlyMap<string, string>): Section[] {
       page,
       title,
       markdown: markdown.trim(),
-      entries: markdown.trim().split('\n\n').flatMap(entriesOf),
+      definitions: markdown.trim().split('\n\n').flatMap(definitionsOf),
     })),
   );
 }
 
-/** Returns the entries of a table of definitions, or an empty list for any other paragraph. */
-export function entriesOf(paragraph: string): ManualEntry[] {
+/** Returns the rows of a table of definitions, or an empty list for any other paragraph. */
+export function definitionsOf(paragraph: string): ManualDefinition[] {
   if (!paragraph.startsWith('|')) return [];
   const [headerRow = [], _separatorRow, ...rows] = paragraph.split('\n').map(cellsOf);
   const [kind = '', ...headers] = headerRow;

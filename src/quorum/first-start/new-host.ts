@@ -36,8 +36,8 @@ export class NewHost {
   readonly #options: NodeOptions;
   readonly #self: LocalNode;
   readonly #list: MemberList;
-  /** The hosts that each entry of `join` has resolved to. Each host is a list of addresses. */
-  readonly #hostsByEntry = new Map<string, readonly (readonly Address[])[]>();
+  /** The hosts that each target of `join` has resolved to. Each host is a list of addresses. */
+  readonly #hostsByTarget = new Map<string, readonly (readonly Address[])[]>();
   /** For each seed address, the last answer to our requests to join there. */
   readonly #answers = new Map<Address, SeedAnswer>();
   /**
@@ -60,13 +60,13 @@ export class NewHost {
     return this.#createAt;
   }
 
-  /** Records the addresses that an entry of `join` resolved to. A failed lookup has none. */
-  recordLookup(entry: string, addresses: readonly Address[]): void {
+  /** Records the addresses that a target of `join` resolved to. A failed lookup has none. */
+  recordLookup(target: string, addresses: readonly Address[]): void {
     const hosts = groupByHost(addresses);
     // Keep the answer with the most hosts. A DNS name that lists only healthy hosts returns fewer
     // addresses during a partition, and a minority of the seeds could then pass for a majority.
-    if (hosts.length < (this.#hostsByEntry.get(entry)?.length ?? 0)) return;
-    this.#hostsByEntry.set(entry, hosts);
+    if (hosts.length < (this.#hostsByTarget.get(target)?.length ?? 0)) return;
+    this.#hostsByTarget.set(target, hosts);
     for (const address of this.#answers.keys()) {
       if (!this.#isSeedAddress(address)) this.#answers.delete(address);
     }
@@ -140,19 +140,19 @@ export class NewHost {
     });
   }
 
-  /** Returns the seeds in hash order, or null until every entry of `join` has been looked up. */
+  /** Returns the seeds in hash order, or null until every target of `join` has been looked up. */
   #resolvedSeeds(): readonly Seed[] | null {
-    const entries = inHashOrder([...new Set(this.#options.seeds)]);
-    if (entries.some((entry) => !this.#hostsByEntry.has(entry))) return null;
-    return entries.flatMap((entry) => {
-      const hosts = this.#hostsByEntry.get(entry) ?? [];
+    const targets = inHashOrder([...new Set(this.#options.seeds)]);
+    if (targets.some((target) => !this.#hostsByTarget.has(target))) return null;
+    return targets.flatMap((target) => {
+      const hosts = this.#hostsByTarget.get(target) ?? [];
       // A name that doesn't resolve still counts as one seed. Some platforms publish a host's name
       // only while the host is up, so the name may belong to a seed that is down.
       if (hosts.length === 0) {
-        return [{ name: { entry, address: null }, addresses: [], answeredBy: [] }];
+        return [{ name: { target, address: null }, addresses: [], answeredBy: [] }];
       }
       return hosts.map((addresses) => ({
-        name: { entry, address: hosts.length === 1 ? null : addresses[0]! },
+        name: { target, address: hosts.length === 1 ? null : addresses[0]! },
         addresses,
         answeredBy: addresses
           .map((address) => this.#answers.get(address)?.sender)
@@ -162,7 +162,7 @@ export class NewHost {
   }
 
   #isSeedAddress(address: Address): boolean {
-    return [...this.#hostsByEntry.values()].flat(2).includes(address);
+    return [...this.#hostsByTarget.values()].flat(2).includes(address);
   }
 }
 

@@ -38,7 +38,7 @@ interface NewPeer extends Host {
   readonly newAt: number;
 }
 
-/** One of the hosts that the entries of `join` resolve to. */
+/** One of the hosts that the targets of `join` resolve to. */
 export interface Seed {
   readonly name: SeedName;
   /** Empty if its name has never resolved. */
@@ -89,7 +89,7 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
   // We need a majority of the seeds, or the missing ones may be running a cluster out of our reach.
   const candidates = [self, ...facts.newHosts].filter(({ info }) => info.meta.hasVoterRole);
   const anchors = anchorsOf(
-    hasSeveralEntries(resolvedSeeds) ? mergeSeedsByEntry(seeds) : seeds,
+    hasSeveralTargets(resolvedSeeds) ? mergeSeedsByTarget(seeds) : seeds,
     maxVoters,
   );
   const shortfall = seedShortfall(seeds, candidates) ?? seedShortfall(anchors, candidates);
@@ -165,20 +165,20 @@ function anchorsOf(seeds: readonly Seed[], maxVoters: number): readonly Seed[] {
   return seeds.slice(0, 2 * foundersMax - 3);
 }
 
-function hasSeveralEntries(seeds: readonly Seed[]): boolean {
-  return new Set(seeds.map(({ name }) => name.entry)).size > 1;
+function hasSeveralTargets(seeds: readonly Seed[]): boolean {
+  return new Set(seeds.map(({ name }) => name.target)).size > 1;
 }
 
 /**
- * Merges the seeds of each entry of `join` into one, so that all hosts get the same anchors.
+ * Merges the seeds of each target of `join` into one, so that all hosts get the same anchors.
  * Otherwise a name with three addresses would be three anchors, but only one on a host that can't
  * resolve it. That host would fill the other two places with other seeds.
  */
-function mergeSeedsByEntry(seeds: readonly Seed[]): readonly Seed[] {
-  return [...new Set(seeds.map(({ name }) => name.entry))].map((entry) => {
-    const parts = seeds.filter(({ name }) => name.entry === entry);
+function mergeSeedsByTarget(seeds: readonly Seed[]): readonly Seed[] {
+  return [...new Set(seeds.map(({ name }) => name.target))].map((target) => {
+    const parts = seeds.filter(({ name }) => name.target === target);
     return {
-      name: { entry, address: null },
+      name: { target, address: null },
       addresses: parts.flatMap(({ addresses }) => addresses),
       answeredBy: parts.flatMap(({ answeredBy }) => answeredBy),
     };

@@ -584,11 +584,11 @@ export class CommandHandler {
     if (canChangeClusterState) {
       // Gossip-only members never see the cluster state, so we also tell them through gossip.
       if (session?.end === 'silent') {
-        const listEntry = this.#membership.list.get(session.incarnation);
+        const listed = this.#membership.list.get(session.incarnation);
         // The host's announcement of its exit may have arrived after the voters declared it silent.
         // `dismiss` would overwrite that announcement, so we only call it if there is none.
-        const isSuspect = listEntry?.isLive === false && listEntry.departed === null;
-        if (isSuspect) this.#membership.dismiss(listEntry, step);
+        const isSuspect = listed?.isLive === false && listed.departed === null;
+        if (isSuspect) this.#membership.dismiss(listed, step);
       }
       return this.#requestChange(ticket, { kind: 'forget', id }, components, step);
     }

@@ -30,11 +30,11 @@ export function definitionOf(
   settings: Readonly<Record<string, unknown>>,
   fail: (reason: string, hint: string) => never,
 ): Definition {
-  const entries = new Map(
+  const fileSettings = new Map(
     Object.entries(settings).map(([key, value]) => [key, { value, line: 1 }]),
   );
-  const file = parseService(name, entries, (_, { reason, hint }) => fail(reason, hint));
-  const text = SERVICE_KEYS.filter((key) => entries.has(key))
+  const file = parseService(name, fileSettings, (_, { reason, hint }) => fail(reason, hint));
+  const text = SERVICE_KEYS.filter((key) => fileSettings.has(key))
     .map((key) => `${key} = ${tomlValue(settings[key])}\n`)
     .join('');
   return { settings, file, text, sha256: createHash('sha256').update(text).digest('hex') };

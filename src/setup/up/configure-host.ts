@@ -47,11 +47,11 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
 
   if (!existsSync(SETTINGS_FILE)) writeSettings('');
   const oldSettings = readFileSync(SETTINGS_FILE, 'utf8');
-  const { entries } = readConfigFile(SETTINGS_FILE);
+  const fileSettings = readConfigFile(SETTINGS_FILE).settings;
   let settings = role === null ? oldSettings : withSetting(oldSettings, 'role', role);
   // We only add seeds on our own initiative if the settings have neither `join` nor `max-voters`.
   // We take `max-voters` as the sign of a single-host cluster, which needs no seeds.
-  const hasJoinOrMaxVoters = entries.has('join') || entries.has('max-voters');
+  const hasJoinOrMaxVoters = fileSettings.has('join') || fileSettings.has('max-voters');
   if (existing.clusterId === null && (seed !== null || !hasJoinOrMaxVoters)) {
     settings = withSetting(settings, 'join', [seed ?? (await defaultAdvertisedAddress())]);
   }
@@ -70,7 +70,7 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
     await controlUnit('stop', 'quorate.service');
     for (const path of [keyringPath(STATE_DIR), DEFAULT_KEY_FILE]) rmSync(path, { force: true });
     makeKeyFile(DEFAULT_KEY_FILE, key ?? undefined);
-  } else if (!existsSync(DEFAULT_KEY_FILE) && !entries.has('key-file')) {
+  } else if (!existsSync(DEFAULT_KEY_FILE) && !fileSettings.has('key-file')) {
     // The key is only in the state directory. Copy it to /etc/quorate, so that a backup of the
     // settings includes it. Never copy the built-in key for agents on loopback. That key is public,
     // and from a key file the agent would accept it even on a real network.

@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { asMonotonic } from '../../../src/base/pure/monotonic.ts';
 import { Member, tagKey } from '../../../src/membership/index.ts';
-import { digestEntryOf } from '../../../src/membership/spreading/push-counters.ts';
+import { digestItemOf } from '../../../src/membership/spreading/push-counters.ts';
 import { GossipCluster } from '../../simulator/membership/cluster.ts';
 import {
   measureCrashMs,
@@ -154,7 +154,7 @@ test('a member that only the layer above has listed is doubted as soon as a peer
   const { id, incarnation, info } = dead.self;
   cluster.runStep(host, (step) => {
     host.list.add(new Member(id, incarnation, info, 0, step.now));
-    const entries = [{ ...digestEntryOf(peer.rowOf(dead)!, step.now), isDoubted: true }];
+    const entries = [{ ...digestItemOf(peer.rowOf(dead)!, step.now), isDoubted: true }];
     host.membership.receive(peer.address, peer.header(step.now), { kind: 'news', entries }, step);
   });
   expect(host.rowOf(dead)!.isDoubted).toBe(true);

@@ -6,7 +6,7 @@ import { asMonotonic } from '../../../src/base/pure/monotonic.ts';
 import { PROFILES } from '../../../src/base/pure/timings.ts';
 import { Member } from '../../../src/membership/list/member.ts';
 import { MemberList } from '../../../src/membership/list/member-list.ts';
-import { mergeEntry, mergeHeader, mergeRelayed } from '../../../src/membership/list/merge.ts';
+import { mergeDigestItem, mergeHeader, mergeRelayed } from '../../../src/membership/list/merge.ts';
 import { addressOf, idOf, infoOf, plainIncarnation } from '../../support/data/members.ts';
 
 const HOSTS = [1, 2, 3, 4];
@@ -50,7 +50,7 @@ function merge(heartbeats: readonly Heartbeat[]): readonly Member[] {
     const header = { clusterHash: 0, sender: incarnation, counter, load: counter };
     const entry = { incarnation, counter, ageMs: 0, load: counter, version: 1, isDoubted: false };
     if (route === 'direct') mergeHeader(list, member, header, addressOf(host), now);
-    else if (route === 'gossiped') mergeEntry(list, member, entry, now);
+    else if (route === 'gossiped') mergeDigestItem(list, member, entry, now);
     else mergeRelayed(list, incarnation, counter, now);
   }
   return list.all;

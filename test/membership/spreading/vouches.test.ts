@@ -1,7 +1,7 @@
 // One answer ends a doubt everywhere, which bounds what the fleet sends to a half-alive host.
 
 import { expect, test } from 'vitest';
-import { digestEntryOf } from '../../../src/membership/spreading/push-counters.ts';
+import { digestItemOf } from '../../../src/membership/spreading/push-counters.ts';
 import { GossipCluster } from '../../simulator/membership/cluster.ts';
 import { wakeSmallHost, warmFleet } from '../../simulator/membership/fleet-figures.ts';
 
@@ -41,7 +41,7 @@ function setUp() {
       const peer = cluster.host(from);
       const counter = subject.self.counterAt(step.now);
       const entry = {
-        ...digestEntryOf(member, step.now),
+        ...digestItemOf(member, step.now),
         counter,
         ageMs,
         isDoubted: what === 'doubt',

@@ -119,7 +119,7 @@ test('a copy is always a state that the owner had, in whatever order deltas arri
       const sender = [owner, ...copies][source % 4]!;
       inFlight.push(sender.deltaSince(since % (sender.version + 1), now));
       const merged = copies[copy]!.merge(inFlight[delta % inFlight.length]!, now);
-      expect(merged.entries).toEqual(history.get(merged.version)?.entries);
+      expect(merged.all).toEqual(history.get(merged.version)?.all);
       copies[copy] = merged;
     }
     for (const copy of copies) {
@@ -129,6 +129,6 @@ test('a copy is always a state that the owner had, in whatever order deltas arri
   fc.assert(property, { numRuns: 300 });
 });
 
-function contentOf({ entries }: Values): Record<string, string> {
-  return Object.fromEntries(entries.map(({ key, value }) => [key, value]));
+function contentOf({ all }: Values): Record<string, string> {
+  return Object.fromEntries(all.map(({ key, value }) => [key, value]));
 }

@@ -308,7 +308,7 @@ test('a gossip-only member keeps its problems to itself, and nobody compares clo
   cluster.problems.set('n2', [diskFull]);
   cluster.time.pass(5 * MINUTE_MS);
   expect(['n1', 'n2'].map((name) => cluster.shownBy(name))).toEqual([[], ['n2 disk-full']]);
-  expect(cluster.peers.member('n2').values.entries).toEqual([]);
+  expect(cluster.peers.member('n2').values.all).toEqual([]);
   expect(cluster.peers.requestRecipients).toEqual([]);
 });
 

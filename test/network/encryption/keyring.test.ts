@@ -4,11 +4,11 @@ import { randomBytes } from 'node:crypto';
 import { inspect } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import {
+  type HeldKey,
   KEPT_MS,
   KEYS_MAX,
   Key,
   Keyring,
-  type KeyringEntry,
   keyIdText,
   parseKeyId,
 } from '../../../src/network/encryption/index.ts';
@@ -58,7 +58,7 @@ describe('a key file', () => {
 
 describe('a keyring', () => {
   const [old, next] = [Key.generate(), Key.generate()];
-  const heldOf = (key: Key, isShared: boolean): KeyringEntry => ({
+  const heldOf = (key: Key, isShared: boolean): HeldKey => ({
     id: key.id,
     key,
     sinceMs: 2000,

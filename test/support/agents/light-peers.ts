@@ -23,7 +23,7 @@ import {
 import { asMonotonic, LONG_AGO, type MonotonicMs } from '../../../src/base/pure/monotonic.ts';
 import { VERSION } from '../../../src/base/version.ts';
 import {
-  type DigestEntry,
+  type DigestItem,
   LIST_LIMITS,
   LocalMember,
   type MemberDelta,
@@ -319,7 +319,7 @@ class Peer {
   }
 
   /** Returns this peer's heartbeat entry. A silent peer's counter stays where it stopped. */
-  entry(): DigestEntry {
+  entry(): DigestItem {
     const { incarnation, load, values } = this.self;
     const lastAliveAt = this.silentSince ?? now();
     const counter = this.self.counterAt(lastAliveAt);

@@ -7,7 +7,7 @@
 // equal. Numbers are often at their limits, and strings go beyond ASCII.
 
 import * as fc from 'fast-check';
-import type { Delta, DigestEntry } from '../../../src/membership/index.ts';
+import type { Delta, DigestItem } from '../../../src/membership/index.ts';
 import {
   type Address,
   type Ballot,
@@ -113,7 +113,7 @@ export const someInfo: fc.Arbitrary<MemberInfo> = record({
 /** A duration in whole milliseconds, because the wire format has no fractions. */
 const someMs = fc.oneof(fc.nat(5000), fc.constantFrom(0, 0xffffffff));
 
-const someDigestEntry: fc.Arbitrary<DigestEntry> = record({
+const someDigestItem: fc.Arbitrary<DigestItem> = record({
   incarnation: someIncarnation,
   counter: someCounter,
   ageMs: someMs,
@@ -121,7 +121,7 @@ const someDigestEntry: fc.Arbitrary<DigestEntry> = record({
   version: fc.oneof(fc.nat(5), safeInteger),
   isDoubted: fc.boolean(),
 });
-const someDigestEntries = fc.array(someDigestEntry, { maxLength: 20 });
+const someDigestItems = fc.array(someDigestItem, { maxLength: 20 });
 const someShortIds = fc.array(uint32, { maxLength: 20 });
 const someMemberCount = fc.oneof(fc.nat(5), fc.nat(LIMITS.membersMax));
 const someGossipKey = fc.constantFrom(
@@ -425,7 +425,7 @@ export const messagesByKind: {
 } = {
   push: record({
     kind: fc.constant('push'),
-    entries: someDigestEntries,
+    entries: someDigestItems,
     checksum: fc.option(uint32),
   }),
   complaint: record({ kind: fc.constant('complaint'), address: someAddress, source: someAddress }),
@@ -451,15 +451,15 @@ export const messagesByKind: {
   }),
   answer: record({
     kind: fc.constant('answer'),
-    entries: someDigestEntries,
+    entries: someDigestItems,
     echo: someCounter,
     liveCount: someMemberCount,
     fleetSize: someMemberCount,
     missedRounds: fc.nat(LIMITS.missedRoundsMax),
     checksum: fc.option(uint32),
   }),
-  vouch: record({ kind: fc.constant('vouch'), entries: someDigestEntries }),
-  news: record({ kind: fc.constant('news'), entries: someDigestEntries }),
+  vouch: record({ kind: fc.constant('vouch'), entries: someDigestItems }),
+  news: record({ kind: fc.constant('news'), entries: someDigestItems }),
   call: record({
     kind: fc.constant('call'),
     id: uint32,
@@ -491,7 +491,7 @@ export const messagesByKind: {
       record({
         identity: fc.option(record({ id: someNodeId, info: someInfo })),
         clusterHash: uint32,
-        entry: someDigestEntry,
+        entry: someDigestItem,
         delta: someDelta,
       }),
       {

@@ -1,6 +1,6 @@
-// Tracks one service file for the supervisor (supervise.ts). An entry notices when its file
+// Tracks one service file for the supervisor (supervise.ts). A tracker notices when its file
 // changes, remembers whether the file is usable, and owns the `Service` (service.ts) that runs it.
-// An edit may replace the `Service`, but not the entry.
+// An edit may replace the `Service`, but not the tracker.
 //
 // To *refuse* a file is to report that this host can't use it, and why. A service is *active* while
 // it is starting, running or stopping on this host.
@@ -38,16 +38,16 @@ type Verdict =
   /** The edit needs a restart, so we apply `next` only once the running service has stopped. */
   | { readonly kind: 'deferred'; readonly next: ServiceFile };
 
-export interface EntryDependencies {
+export interface TrackerDependencies {
   readonly createService: (file: ServiceFile) => Service;
   readonly log: (text: string) => void;
   /** Called when the file is refused for a new reason. */
   readonly onChange: () => void;
 }
 
-export class ServiceEntry {
+export class ServiceTracker {
   readonly name: string;
-  readonly #deps: EntryDependencies;
+  readonly #deps: TrackerDependencies;
   /** The result of `readStamp` when we last read the file. Null makes the next scan read it. */
   #fileStamp: string | null = null;
   /** The file's contents, or null if it is invalid or we haven't read it yet. */
@@ -63,7 +63,7 @@ export class ServiceEntry {
   #service: Service | null = null;
   #ended: Promise<void> = Promise.resolve();
 
-  constructor(name: string, deps: EntryDependencies) {
+  constructor(name: string, deps: TrackerDependencies) {
     this.name = name;
     this.#deps = deps;
   }
@@ -141,7 +141,7 @@ export class ServiceEntry {
    * If a file in `removed` had the same settings as this new file, assumes that it was renamed, and
    * remembers the old name.
    */
-  detectRename(removed: readonly ServiceEntry[]): void {
+  detectRename(removed: readonly ServiceTracker[]): void {
     const hash = this.#file?.hash;
     if (hash === undefined) return;
     this.#blockingLockNames = removed
