@@ -11,7 +11,7 @@
 import type { AgentContext, Problem } from '../agent/context.ts';
 import type { Clock } from '../agent/driver-interfaces.ts';
 import { memberIdSchema, type PeerChannel } from '../agent/peers/channels.ts';
-import type { PeerMessages } from '../agent/peers/peer-messages.ts';
+import { answered, type PeerMessages } from '../agent/peers/peer-messages.ts';
 import { peersOf } from '../agent/peers/peers.ts';
 import { finite, object } from '../base/schema.ts';
 import type { MemberView } from '../quorum/index.ts';
@@ -70,7 +70,7 @@ export class ClockComparison {
     this.#deps = dependencies;
     const { messages, view } = dependencies;
     messages.respond(CLOCK_CHANNEL, (_, reply) =>
-      reply({ by: view().id, timeMs: this.#wallClockMs() }),
+      reply(answered({ by: view().id, timeMs: this.#wallClockMs() })),
     );
   }
 
@@ -159,17 +159,17 @@ export class ClockComparison {
   #requestTime({ id, name, address }: MemberView): void {
     const { messages, clock, view } = this.#deps;
     const sentMs = clock.nowMs();
-    messages.request(CLOCK_CHANNEL, address, { by: view().id }, REQUEST_TIMEOUT_MS, (answer) => {
+    messages.request(CLOCK_CHANNEL, address, { by: view().id }, REQUEST_TIMEOUT_MS, (result) => {
       this.unanswered.delete(name);
-      // A string is an error. A different id means that another agent now has this address.
-      if (typeof answer === 'string' || answer.by !== id) {
+      // A different id means that another agent now has this address.
+      if (result.kind === 'failed' || result.answer.by !== id) {
         this.unanswered.add(name);
         return;
       }
       const atMs = clock.nowMs();
       const tookMs = atMs - sentMs;
       if (tookMs < CLOCK_SKEW_MS_MAX) {
-        this.#offsets.set(name, { offsetMs: answer.timeMs + tookMs / 2 - atMs, atMs });
+        this.#offsets.set(name, { offsetMs: result.answer.timeMs + tookMs / 2 - atMs, atMs });
       }
     });
   }

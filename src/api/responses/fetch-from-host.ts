@@ -50,12 +50,12 @@ export async function fetchFromHost<T>(
   target: string,
   schema: Schema<T>,
 ): Promise<T | undefined> {
-  const answer = await agent.peers.read(member, target, FETCH_TIMEOUT_MS);
-  if (typeof answer === 'string' || answer.status !== 200 || answer.body.length > BODY_LENGTH_MAX) {
-    return undefined;
-  }
+  const result = await agent.peers.read(member, target, FETCH_TIMEOUT_MS);
+  if (result.kind === 'failed') return undefined;
+  const { status, body } = result.answer;
+  if (status !== 200 || body.length > BODY_LENGTH_MAX) return undefined;
   try {
-    return schema(JSON.parse(answer.body));
+    return schema(JSON.parse(body));
   } catch {
     return undefined;
   }

@@ -1,7 +1,10 @@
 // Malformed JSON from peers. test/e2e/odd-messages.test.ts covers mutations of real messages.
 
 import { describe, expect, test } from 'vitest';
+import { KEYS_CHANNEL } from '../../../src/agent/peers/channels.ts';
 import {
+  answered,
+  failed,
   PeerMessages,
   type PeerMessagesDependencies,
 } from '../../../src/agent/peers/peer-messages.ts';
@@ -46,8 +49,24 @@ test('deeply nested JSON is dropped, in requests and in answers', () => {
   }
   for (const onRequest of requests) onRequest(DEEP, () => {}, 0, address('10.0.0.2:7946'));
   const count = Object.keys(CHANNELS).length;
-  expect(answers).toEqual(Array(count).fill('its answer cannot be read'));
+  expect(answers).toEqual(Array(count).fill(failed('its answer cannot be read')));
   expect([...messages.dropped]).toEqual([['peer-message-invalid', 2 * count]]);
+});
+
+test.each([
+  [answered({ key: null }), '{"key":null}'],
+  [failed('it is busy'), '"it is busy"'],
+])('the result %j travels as %s, as older agents expect', async (result, json) => {
+  const peer = address('10.0.0.2:7946');
+  const { clusterId, id } = fakeAgent().view;
+  const request = { cluster: clusterId!, member: id, offers: null, wants: null };
+  const { messages, requests } = answeredWith(Buffer.from(json));
+  messages.respond(KEYS_CHANNEL, (_, reply) => reply(result));
+  const sent: string[] = [];
+  const packet = Buffer.from(JSON.stringify(request));
+  requests[0]!(packet, (bytes) => sent.push(Buffer.from(bytes).toString()), 0, peer);
+  expect(sent).toEqual([json]);
+  expect(await messages.requestAsync(KEYS_CHANNEL, peer, request, 1000)).toEqual(result);
 });
 
 describe('the answer to a read, which the agent forwards to HTTP clients and browsers,', () => {
@@ -63,7 +82,7 @@ describe('the answer to a read, which the agent forwards to HTTP clients and bro
     { status: 204, contentType: '', body: '' },
     { contentType: 'text/plain; version=0.0.4' },
   ])('is accepted with %j', async (change) =>
-    expect(await read({ ...VALID, ...change })).toEqual({ ...VALID, ...change }),
+    expect(await read({ ...VALID, ...change })).toEqual(answered({ ...VALID, ...change })),
   );
 
   test.each<[string, object]>([
@@ -73,6 +92,6 @@ describe('the answer to a read, which the agent forwards to HTTP clients and bro
     ['a header with a line break', { contentType: 'text/plain\r\nSet-Cookie: a=b' }],
     ['a web page', { contentType: 'text/html' }],
   ])('is refused with %s', async (_what, change) => {
-    expect(await read({ ...VALID, ...change })).toBe('its answer cannot be read');
+    expect(await read({ ...VALID, ...change })).toEqual(failed('its answer cannot be read'));
   });
 });

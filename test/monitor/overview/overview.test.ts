@@ -58,9 +58,8 @@ test('the overview merges the services of all hosts with the locks', async () =>
 test('the overview groups problems, and survives a malformed answer from another host', async () => {
   const answers = ['{"locks":[null,{"name":7}]}'];
   const askPeer: PeerReads['read'] = async () => ({
-    status: 200,
-    contentType: 'application/json',
-    body: answers.pop()!,
+    kind: 'answer',
+    answer: { status: 200, contentType: 'application/json', body: answers.pop()! },
   });
   const missing = (subject: string, minutes: number) => {
     const message = `${subject} has been down for ${minutes} minutes`;

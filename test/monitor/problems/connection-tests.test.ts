@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { HostResolver } from '../../../src/agent/network/resolver.ts';
+import { answered, failed } from '../../../src/agent/peers/peer-messages.ts';
 import {
   CONNECTION_TESTS_CHANNEL,
   ConnectionTests,
@@ -30,7 +31,9 @@ test('an agent tests connections for others at a limited rate, and only to the r
   });
 
   const requester = peers.messagesOf('n2');
-  requester.respond(CONNECTION_TESTS_CHANNEL, (_, reply) => reply({ small: 0, large: 0 }));
+  requester.respond(CONNECTION_TESTS_CHANNEL, (_, reply) =>
+    reply(answered({ small: 0, large: 0 })),
+  );
   for (let i = 0; i < 100; i++) {
     requester.request(
       CONNECTION_TESTS_CHANNEL,
@@ -61,12 +64,12 @@ test('a path that passes all datagrams but no full TCP segment counts as losing 
   const peers = new FakePeers('n1', 'n2');
   peers
     .messagesOf('n2')
-    .respond(CONNECTION_TESTS_CHANNEL, (_, reply) => reply({ small: 10, large: 10 }));
+    .respond(CONNECTION_TESTS_CHANNEL, (_, reply) => reply(answered({ small: 10, large: 10 })));
   const messages = peers.messagesOf('n1');
   const request = messages.request.bind(messages);
 
   messages.request = (channel, to, message, timeoutMs, done) => {
-    if (JSON.stringify(message).length > 1400) done('no answer', 'slow');
+    if (JSON.stringify(message).length > 1400) done(failed('no answer'), 'slow');
     else request(channel, to, message, timeoutMs, done);
   };
   const tests = new ConnectionTests({
