@@ -23,8 +23,8 @@ export const REJOINING = 'rejoining';
  * of a lease each). That gives the new hosts time to hear each other.
  */
 const LISTEN_INTERVALS = 1;
-/** Hosts take turns in the order of their ids. Each turn lasts this many base intervals. */
-const TURN_INTERVALS = 4;
+/** A host waits this many base intervals for each host with a lower id to create the cluster. */
+const STAGGER_INTERVALS = 4;
 
 interface SeedAnswer {
   readonly sender: Incarnation;
@@ -36,8 +36,8 @@ export class NewHost {
   readonly #options: NodeOptions;
   readonly #self: LocalNode;
   readonly #list: MemberList;
-  /** The hosts that each entry of `join` has resolved to. Each host is a list of addresses. */
-  readonly #hostsByEntry = new Map<string, readonly (readonly Address[])[]>();
+  /** The hosts that each target of `join` has resolved to. Each host is a list of addresses. */
+  readonly #hostsByTarget = new Map<string, readonly (readonly Address[])[]>();
   /** For each seed address, the last answer to our requests to join there. */
   readonly #answers = new Map<Address, SeedAnswer>();
   /**
@@ -55,18 +55,18 @@ export class NewHost {
     this.#list = list;
   }
 
-  /** When it's our turn to create the cluster. NEVER while we may not create one. */
+  /** When we are due to create the cluster. NEVER while we may not create one. */
   get createAt(): MonotonicMs {
     return this.#createAt;
   }
 
-  /** Records the addresses that an entry of `join` resolved to. A failed lookup has none. */
-  recordLookup(entry: string, addresses: readonly Address[]): void {
+  /** Records the addresses that a target of `join` resolved to. A failed lookup has none. */
+  recordLookup(target: string, addresses: readonly Address[]): void {
     const hosts = groupByHost(addresses);
     // Keep the answer with the most hosts. A DNS name that lists only healthy hosts returns fewer
     // addresses during a partition, and a minority of the seeds could then pass for a majority.
-    if (hosts.length < (this.#hostsByEntry.get(entry)?.length ?? 0)) return;
-    this.#hostsByEntry.set(entry, hosts);
+    if (hosts.length < (this.#hostsByTarget.get(target)?.length ?? 0)) return;
+    this.#hostsByTarget.set(target, hosts);
     for (const address of this.#answers.keys()) {
       if (!this.#isSeedAddress(address)) this.#answers.delete(address);
     }
@@ -78,7 +78,7 @@ export class NewHost {
   }
 
   /** Updates `createAt`. If that time has come, returns the new cluster's first voters. */
-  checkTurn(now: MonotonicMs): readonly Voter[] | null {
+  checkCreation(now: MonotonicMs): readonly Voter[] | null {
     const verdict = this.#verdict(now);
     if (verdict.kind !== 'create') {
       this.#allowedSince = null;
@@ -86,7 +86,7 @@ export class NewHost {
       return null;
     }
     this.#allowedSince ??= now;
-    const intervals = LISTEN_INTERVALS + verdict.turn * TURN_INTERVALS;
+    const intervals = LISTEN_INTERVALS + verdict.rank * STAGGER_INTERVALS;
     this.#createAt = asMonotonic(
       this.#allowedSince + intervals * this.#list.timings.baseIntervalMs,
     );
@@ -94,7 +94,9 @@ export class NewHost {
     return verdict.founders.map(({ id, info }) => ({ id, name: info.name }));
   }
 
-  /** Returns what keeps us from creating a cluster, or null if we only have to wait our turn. */
+  /**
+   * Returns what keeps us from creating a cluster, or null if we only have to wait for `createAt`.
+   */
   waitsFor(now: MonotonicMs): FirstStartWait | null {
     const verdict = this.#verdict(now);
     return verdict.kind === 'create' ? null : verdict;
@@ -138,19 +140,19 @@ export class NewHost {
     });
   }
 
-  /** Returns the seeds in hash order, or null until every entry of `join` has been looked up. */
+  /** Returns the seeds in hash order, or null until every target of `join` has been looked up. */
   #resolvedSeeds(): readonly Seed[] | null {
-    const entries = inHashOrder([...new Set(this.#options.seeds)]);
-    if (entries.some((entry) => !this.#hostsByEntry.has(entry))) return null;
-    return entries.flatMap((entry) => {
-      const hosts = this.#hostsByEntry.get(entry) ?? [];
+    const targets = inHashOrder([...new Set(this.#options.seeds)]);
+    if (targets.some((target) => !this.#hostsByTarget.has(target))) return null;
+    return targets.flatMap((target) => {
+      const hosts = this.#hostsByTarget.get(target) ?? [];
       // A name that doesn't resolve still counts as one seed. Some platforms publish a host's name
       // only while the host is up, so the name may belong to a seed that is down.
       if (hosts.length === 0) {
-        return [{ name: { entry, address: null }, addresses: [], answeredBy: [] }];
+        return [{ name: { target, address: null }, addresses: [], answeredBy: [] }];
       }
       return hosts.map((addresses) => ({
-        name: { entry, address: hosts.length === 1 ? null : addresses[0]! },
+        name: { target, address: hosts.length === 1 ? null : addresses[0]! },
         addresses,
         answeredBy: addresses
           .map((address) => this.#answers.get(address)?.sender)
@@ -160,7 +162,7 @@ export class NewHost {
   }
 
   #isSeedAddress(address: Address): boolean {
-    return [...this.#hostsByEntry.values()].flat(2).includes(address);
+    return [...this.#hostsByTarget.values()].flat(2).includes(address);
   }
 }
 
