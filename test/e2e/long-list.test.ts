@@ -55,11 +55,16 @@ test('a voter keeps its lease while a crowd reads and follows its list', async (
   );
 
   // HEAD makes the agent build each answer, but spares us from reading it.
-  const requests = TARGETS.map((target) => `HEAD ${target} HTTP/1.1\r\n\r\n`).join('');
-  for (const { socket } of readers) socket.write(requests);
-  const isAnswered = (text: string): boolean =>
-    text.match(/ 200 OK/g)?.length === 1 + TARGETS.length;
-  const answers = await Promise.all(readers.map((reader) => reader.until(isAnswered)));
+  const answers = await Promise.all(
+    readers.map(async ({ socket, until }) => {
+      let received = '';
+      for (const [i, target] of TARGETS.entries()) {
+        socket.write(`HEAD ${target} HTTP/1.1\r\n\r\n`);
+        received = await until((text) => text.match(/ 200 OK/g)?.length === i + 2);
+      }
+      return received;
+    }),
+  );
 
   expect(answers.filter((text) => text.includes('X-Quorate: false')).length).toBe(0);
   await Promise.all(followers.map((follower) => follower.until((text) => text.includes(']}\n'))));

@@ -218,7 +218,7 @@ function rowTextOf(row: MemberRow, wallOffsetMs: number): RowText {
   if (cached?.wallOffsetMs === wallOffsetMs) return cached;
   const fields = fieldsText(rowJson(row));
   const changedAt = fieldsText(changedAtJson(row.since + wallOffsetMs));
-  // `join` makes one contiguous string, and the slice below shares its memory. With a template
+  // `join` makes one contiguous string, and `fields` below shares its memory. With a template
   // literal, V8 would store a tree of the pieces, and would have to walk it for every list.
   const start = ['{', fields, ',', changedAt].join('');
   const text = { fields: start.slice(1, 1 + fields.length), start, wallOffsetMs };
