@@ -351,7 +351,8 @@ export class WorkloadRunner {
       // extensions on to the guard, so its deadline can be up to `DEADLINE_STEP_MS` before ours.
       // If the command has failed or was killed, the result makes no such claim anyway.
       const mayGuardHaveKilled = this.#killInMs <= DEADLINE_STEP_MS;
-      if (mayGuardHaveKilled && exitCodeOfEnd(exit.end) === 0) this.#recordLeftovers();
+      const hasSucceeded = exit.end.kind === 'exit' && exit.end.code === 0;
+      if (mayGuardHaveKilled && hasSucceeded) this.#recordLeftovers();
       return this.#finish(finalResult(exit.end, this.#ending));
     }
 
