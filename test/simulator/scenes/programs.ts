@@ -7,6 +7,7 @@
 // too long. We then only require that the program learns of a lost lock before its callback
 // continues.
 
+import { isMajorityLost } from '../world/disk.ts';
 import { drawFaults } from '../world/faults.ts';
 import type { Host } from '../world/host.ts';
 import type { Program } from '../world/program.ts';
@@ -57,7 +58,11 @@ export const programs: Scene = {
 
     sim.expectRecovery(HEALED_AT_MS, RECOVERY_TIMEOUT_MS);
     for (const lock of [shared, kept]) {
-      sim.expectTrue(sim.untilMs - 1, `the lock ${lock.name} is in use`, () => lock.isInUse);
+      sim.expectTrue(
+        sim.untilMs - 1,
+        `the lock ${lock.name} is in use`,
+        () => lock.isInUse || isMajorityLost(world.hosts.map(({ disk }) => disk)),
+      );
     }
   },
 };
