@@ -158,3 +158,19 @@ test('fifty failing services share one line, wherever they failed', async () => 
   }));
   expect(await problemLines(problems)).toEqual(['s0 failed on n0; similar problems with s1 … s49']);
 });
+
+test('with one voter among three live hosts, the headline is about the voter', async () => {
+  const agent = fakeAgent({
+    members: [memberView('n1'), memberView('n2', { isVoter: true }), memberView('n3')],
+    view: {
+      ...leasedView(heldLease()),
+      quorum: () => ({ voters: 1, needed: 1, acking: 1, canLose: 0, isVoter: false }),
+    },
+    handle: { problems: () => [] },
+  });
+  const { requestJson: read } = await serve(agent);
+  expect(await read('GET /v1/overview')).toMatchObject({
+    tone: 'healthy',
+    title: 'The cluster has only one voter',
+  });
+});
