@@ -15,7 +15,7 @@ export const builder = (yargs: Argv) =>
     .example('quorate agent --dev', 'Try it out')
     .example('quorate agent --dev -- npm test', 'Run tests against a throwaway agent')
     .example('quorate agent --join h1,h2,h3', 'Create or join a cluster')
-    .example('quorate agent --max-voters 1', 'Run a single-host cluster')
+    .example('quorate agent --max-voters 1', 'Run a cluster that can never grow past one voter')
     .epilogue('More about the settings: quorate help settings');
 
 export async function handler(args: Args<typeof builder>): Promise<number> {

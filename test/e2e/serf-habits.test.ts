@@ -46,3 +46,19 @@ test("with serf's habits, three failed commands lead to a cluster", async () => 
     return members.filter(({ state }) => state === 'alive').length === 3;
   });
 });
+
+test('the first host is started without --join, and its advice leads to three voters', async () => {
+  const lab = newLab();
+  const bind = `${lab.newAddress()}:17946`;
+  const { stderr } = await lab.failToStart({ bind, flags: [] });
+  expect(stderr).toMatch(/own address.*--join.*--max-voters 1.*can never be raised/);
+
+  const flags = ['--join', bind];
+  const first = await lab.start({ bind, flags });
+  await lab.waitFor('it says how to go on, and warns of the dead end', async () =>
+    (await first.status()).problems.some(({ hint }) => /--join.*can never be raised/.test(hint)),
+  );
+  const others = [await lab.start({ name: 'n2', flags }), await lab.start({ name: 'n3', flags })];
+  await lab.waitUntilSettled([first, ...others]);
+  expect((await first.status()).quorum).toMatchObject({ voters: 3 });
+});
