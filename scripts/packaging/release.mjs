@@ -6,7 +6,7 @@
 //                   workflow, otherwise port 8000 on this host)
 //   --sign KEY      the gpg key to sign with (default: `quorate`, created on first use)
 //   --output DIR    where to write the release (default: release/)
-//   --dry-run       only list the files and their sizes
+//   --dry-run       only list the files and their sizes. Without --sign, use a throwaway key
 //
 // The same commit gives the same packages, because every timestamp is the commit's, or
 // SOURCE_DATE_EPOCH if that is set.
@@ -24,7 +24,7 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { networkInterfaces } from 'node:os';
+import { networkInterfaces, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { fail, root, run } from '../setup.mjs';
@@ -65,6 +65,7 @@ const folder = join(scratch, 'release');
 /** @param {string} name */
 const inFolder = (name) => join(folder, name);
 const url = (values.url ?? defaultUrl()).replace(/\/$/, '');
+if (values['dry-run'] && values.sign === undefined) useThrowawayKeyring();
 const key = values.sign ?? defaultKey();
 
 const source = join(scratch, 'quorate');
@@ -140,6 +141,18 @@ function ownAddresses() {
   return addresses
     .filter(({ internal, family }) => !internal && family === 'IPv4')
     .map(({ address }) => address);
+}
+
+/** Makes gpg use an empty keyring, which we remove at the end, along with gpg's own agent. */
+function useThrowawayKeyring() {
+  // The scratch folder won't do, because its path may be too long for that agent's socket.
+  const keyring = mkdtempSync(join(tmpdir(), 'quorate-keyring-'));
+  process.env.GNUPGHOME = keyring;
+  process.on('exit', () => {
+    spawnSync('gpgconf', ['--kill', 'all']);
+    spawnSync('gpgconf', ['--remove-socketdir']);
+    rmSync(keyring, { recursive: true, force: true });
+  });
 }
 
 function defaultKey() {
