@@ -1,5 +1,5 @@
-// Sections 1 and 2 of the README, pasted into one shell, and what a reader may try next. The first
-// test takes the same step to real hosts without systemd. real-hosts.test.ts follows section 3.
+// The README's commands: section 3 on three hosts without systemd, sections 1 and 2 pasted into one
+// shell, and what a reader may try next.
 
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,24 +16,33 @@ import { PrivateHost } from '../support/programs/private-host.ts';
 import { root } from '../support/root.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
-const WITHOUT_SYSTEMD = exampleOf('start', '--key-file');
-const CURL = ['curl', '--unix-socket', '/run/quorate/quorate.sock', 'http://q/v1/members'];
+/** Section 3's lines, with the addresses of a network lab and without their comments. */
+const [NEW_KEY = '', AGENT = '', MEMBERS = '', CURL = ''] = exampleOf('README', '--key-file')
+  .replaceAll('10.0.0.', '10.77.0.')
+  .replaceAll(/ +#.*/g, '')
+  .split('\n');
+/** Matches the answer that the README shows, where `…` stands for what it leaves out. */
+const SAMPLE_ANSWER = new RegExp(
+  `^${exampleOf('README', '"members"')
+    .trim()
+    .replaceAll('10.0.0.', '10.77.0.')
+    .replaceAll(/[[{.]/g, '\\$&')
+    .replaceAll('…', '.*')}`,
+);
 
-test('three real hosts share a key, form a cluster, and list each other over HTTP', {
+test('three real hosts share a key, form a cluster, and list each other over their sockets', {
   tags: ['hosts', 'mounts', 'curl'],
 }, async () => {
   const net = await Netlab.open(3);
   onTestFinished(() => net.close());
   const lab = newLab();
-  const [newKey = [], agent = []] = WITHOUT_SYSTEMD.replaceAll('10.0.0.', '10.77.0.')
-    .split('\n')
-    .map((line) => shellWords(line.replace(/ #.*/, '')));
+  const argsOf = (line: string): string[] => shellWords(line).slice(1);
   const inDirectory = ['env', `--chdir=${lab.directory}`];
-  expect(await lab.run(newKey.slice(1), inDirectory)).toMatchObject({ code: 0 });
+  expect(await lab.run(argsOf(NEW_KEY), inDirectory)).toMatchObject({ code: 0 });
 
   // Each host has its own name, state directory and /run.
   const agents = [1, 2, 3].map((host) =>
-    lab.startCommand(agent.slice(1), [
+    lab.startCommand(argsOf(AGENT), [
       ...net.onHost(host),
       ...['unshare', '--mount', 'sh', '-c', 'mount -t tmpfs run /run && exec "$@"', 'sh'],
       ...inDirectory,
@@ -41,14 +50,24 @@ test('three real hosts share a key, form a cluster, and list each other over HTT
       `QUORATE_STATE_DIR=${lab.newStateDir(`h${host}`)}`,
     ]),
   );
+  const enter = (pid: number): string[] => [`--target=${pid}`, '--mount'];
+  const curlOn = (pid: number): string =>
+    String(spawnSync('nsenter', [...enter(pid), ...shellWords(CURL)]).stdout);
 
   for (const { pid } of agents) {
     await lab.waitFor('curl lists three live voters', () => {
-      const { stdout } = spawnSync('nsenter', [`--target=${pid}`, '--mount', ...CURL]);
-      const { members = [] }: Partial<MembersJson> = JSON.parse(String(stdout) || '{}');
+      const { members = [] }: Partial<MembersJson> = JSON.parse(curlOn(pid) || '{}');
       return members.filter(({ state, isVoter }) => state === 'alive' && isVoter).length === 3;
     });
+    const { stdout } = await lab.run(argsOf(MEMBERS), ['nsenter', ...enter(pid)]);
+    expect(stdout.match(/^\w+/gm)).toEqual(['h1', 'h2', 'h3']);
   }
+  await expect.poll(() => curlOn(agents[0]!.pid), { timeout: 60_000 }).toMatch(SAMPLE_ANSWER);
+});
+
+test('the manual starts the agents on real hosts in the same way', () => {
+  const manualLines = exampleOf('start', '--key-file').replaceAll('10.0.0.', '10.77.0.');
+  expect(manualLines.replaceAll(/ +#.*/g, '')).toBe(`${NEW_KEY}\n${AGENT}\n`);
 });
 
 /**

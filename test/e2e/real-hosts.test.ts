@@ -1,5 +1,5 @@
-// Follows section 3 of the README on three hosts that have the package, and then adds a fleet to
-// them as in "Two clusters" in fleets.md. Each test continues where the previous one ended.
+// Follows "Three hosts" in start.md on hosts that have the package, and then adds a fleet to them
+// as in "Two clusters" in fleets.md. Each test continues where the previous one ended.
 //
 // @module-tag slow
 
@@ -27,11 +27,11 @@ describeMachines(
     const [m1, m2, m3, web] = machines.all as [Machine, Machine, Machine, Machine];
     const fixedHosts = [m1, m2, m3];
 
-    test("after the README's commands, any user can list the three hosts", async () => {
-      const [, up, members] = exampleOf('README', 'quorate up').split('\n');
+    test("after the manual's commands, any user can list the three hosts", async () => {
+      const [up] = exampleOf('start', 'quorate up').split('\n');
       const joinCommand = await m1.run(up!);
       for (const host of [m2, m3]) await host.run(joinCommand);
-      for (const host of fixedHosts) await untilListed(host, members!, ['m1', 'm2', 'm3']);
+      for (const host of fixedHosts) await untilListed(host, 'quorate members', ['m1', 'm2', 'm3']);
     });
 
     test('a second agent lists the fleet, which stays out of the small cluster', async () => {
