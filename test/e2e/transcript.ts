@@ -1,7 +1,5 @@
 // Compares a whole session with its recording in test/transcripts, so that every change to what a
-// user reads shows up in a diff. To record them anew:
-//
-//   RECORD_TRANSCRIPTS=1 npm test -- test/e2e/transcripts.test.ts
+// user reads shows up in a diff. `RECORD_COMMAND` records them anew.
 //
 // The files hold real output. Times, tokens, ids and spacing differ from run to run, so the
 // comparison ignores them.
@@ -9,28 +7,42 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, onTestFinished, vi } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import type { AgentProcess, Fleet } from '../support/agents/fleet.ts';
 import { run } from '../support/fakes/cli.ts';
+import { root } from '../support/root.ts';
 
 const IS_RECORDING = process.env.RECORD_TRANSCRIPTS === '1';
+const RECORD_COMMAND = 'RECORD_TRANSCRIPTS=1 npm test -- test/e2e/transcripts.test.ts';
 /** Agents look for problems every five seconds, and a recording should show them all. */
 const SETTLE_MS = 6000;
-const WAIT = { timeout: 60_000, interval: 300 };
+const POLL_INTERVAL_MS = 300;
+/**
+ * We take a screen to be final once this many polls in a row have shown it, which takes half as
+ * long again as `SETTLE_MS`. We count polls instead of reading the clock, so that a busy machine
+ * gets more time.
+ */
+const UNCHANGED_POLLS_MAX = 30;
+/** How long we wait for a screen that keeps changing. */
+const TIMEOUT_MS = 60_000;
 
 export class Transcript {
   readonly #lab: Fleet;
+  readonly #file: string;
   /** Each step is a comment or a command with its output. Both begin after an empty line. */
   readonly #recorded: readonly string[];
   readonly #steps: string[] = [];
   readonly #hosts: string[] = [];
 
   constructor(name: string, lab: Fleet) {
-    const path = join(import.meta.dirname, '../transcripts', `${name}.txt`);
     this.#lab = lab;
+    this.#file = `test/transcripts/${name}.txt`;
+    const path = join(root, this.#file);
     this.#recorded = IS_RECORDING ? [] : readFileSync(path, 'utf8').split(/\n(?=# |\w*\$ )/);
-    onTestFinished(() => {
-      if (!IS_RECORDING) return expect(this.#steps).toHaveLength(this.#recorded.length);
+    onTestFinished(({ task }) => {
+      // A session that failed is incomplete, so we neither record it nor report its missing steps.
+      if (task.result?.state === 'fail') return;
+      if (!IS_RECORDING) return this.#expectRecorded('');
       mkdirSync(dirname(path), { recursive: true });
       writeFileSync(path, this.#steps.join('\n'));
     });
@@ -63,9 +75,15 @@ export class Transcript {
 
   /** Repeats a command that changes nothing, until it shows `cue` and the recorded screen. */
   async look(agent: AgentProcess, line: string, cue: RegExp): Promise<void> {
-    await vi.waitFor(async () => expect(await this.#run(agent, line)).toMatch(cue), WAIT);
+    const read = (): Promise<string> => this.#run(agent, line);
+    const cued = await poll(read, (screen) => cue.test(screen));
+    if (!cue.test(cued) && !IS_RECORDING) this.#expectRecorded(this.#anonymize(cued));
+    expect(cued, 'the screen lacks the cue that transcripts.test.ts waits for').toMatch(cue);
+
     if (IS_RECORDING) await sleep(SETTLE_MS);
-    await vi.waitFor(async () => this.#add(await this.#run(agent, line)), WAIT);
+    this.#add(
+      await poll(read, (screen) => IS_RECORDING || this.#isRecorded(this.#anonymize(screen))),
+    );
   }
 
   async #run(agent: AgentProcess | null, line: string, typed?: string): Promise<string> {
@@ -84,6 +102,32 @@ export class Transcript {
   }
 
   #add(raw: string): void {
+    const step = this.#anonymize(raw);
+    if (!IS_RECORDING) this.#expectRecorded(step);
+    this.#steps.push(step);
+  }
+
+  /** The step that the recording has next, or '' at its end. */
+  get #nextRecorded(): string {
+    return this.#recorded[this.#steps.length] ?? '';
+  }
+
+  #isRecorded(step: string): boolean {
+    return wordsOf(step) === wordsOf(this.#nextRecorded);
+  }
+
+  /** Fails with a diff by lines, unless the recording has `step` next. */
+  #expectRecorded(step: string): void {
+    if (this.#isRecorded(step)) return;
+    expect.assert.equal(
+      linesOf(step),
+      linesOf(this.#nextRecorded),
+      `the session differs from ${this.#file}. If that is intended: ${RECORD_COMMAND}\n`,
+    );
+  }
+
+  /** Replaces this test's paths and addresses with those that a user would see. */
+  #anonymize(raw: string): string {
     let step = raw
       .replaceAll(
         new RegExp(`${this.#lab.directory}/\\d+-\\w+\\.sock`, 'g'),
@@ -95,9 +139,25 @@ export class Transcript {
         `10.0.0.${i + 1}${port ? ':7946' : ''}`.padEnd(gap ? found.length : 0),
       );
     }
-    if (!IS_RECORDING) expect(masked(step)).toBe(masked(this.#recorded[this.#steps.length] ?? ''));
-    this.#steps.push(step);
+    return step;
   }
+}
+
+/** Reads a screen until it is the wanted one or has stopped changing, and returns the last one. */
+async function poll(
+  read: () => Promise<string>,
+  isWanted: (screen: string) => boolean,
+): Promise<string> {
+  const endMs = performance.now() + TIMEOUT_MS;
+  let screen = await read();
+  let unchangedPolls = 0;
+  while (!isWanted(screen) && unchangedPolls < UNCHANGED_POLLS_MAX && performance.now() < endMs) {
+    await sleep(POLL_INTERVAL_MS);
+    const next = await read();
+    unchangedPolls = wordsOf(next) === wordsOf(screen) ? unchangedPolls + 1 : 0;
+    screen = next;
+  }
+  return screen;
 }
 
 /** In the table of members, the counter comes just before phi. */
@@ -116,7 +176,15 @@ function masked(text: string): string {
     .replaceAll(/\b\d\d:\d\d:\d\d(\.\d+)?|\d{4}-\d\d-\d\d|\d\d-\d\d \d\d:\d\d/g, '#')
     .replaceAll(/(?<=\b(?:key|with|use)\s+)[0-9a-f]{6}\b|\b[0-9a-f]{32}\b|\b\d{13}\b/g, '#')
     .replaceAll(/>99|\b\d+(\.\d+)?( ?ms| ?s|m|%)(?!\w)|(?<![\w.])\d+\.\d(?![\d.])/g, '#')
-    .replace('n3,n2', 'n2,n3')
-    .replaceAll(/\s+/g, ' ')
-    .trim();
+    .replace('n3,n2', 'n2,n3');
+}
+
+/** Returns the text that we compare. A longer number can move a line break, so it has none. */
+function wordsOf(text: string): string {
+  return masked(text).replaceAll(/\s+/g, ' ').trim();
+}
+
+/** Returns the text for a diff, which shouldn't mark a line just because its columns have moved. */
+function linesOf(text: string): string {
+  return masked(text).replaceAll(/ {2,}/g, '  ').trim();
 }
