@@ -7,6 +7,7 @@ import { networkInterfaces } from 'node:os';
 import type { TestTagDefinition } from 'vitest/config';
 import { withoutSessions } from '../../../src/services/systemd/login-sessions.ts';
 import { netlabObstacle } from '../netlab/index.ts';
+import { hasHistory } from '../older-revision.ts';
 import { findChromium } from '../programs/browser.ts';
 
 /** Our PATH plus the folders of administrative tools, which aren't on every user's PATH. */
@@ -46,6 +47,7 @@ export function requirementTags(): TestTagDefinition[] {
     defineTag('other-users', 'root and setpriv', isRoot && succeeds('setpriv --reuid=nobody true')),
     defineTag('pam-systemd', 'pam_systemd', withoutSessions() !== ''),
     defineTag('perl', 'Perl with Time::HiRes', succeeds('perl -MTime::HiRes -e 1')),
+    defineTag('history', "git and this repository's history", hasHistory()),
     defineTag('chromium', 'Chromium', findChromium() !== null),
     ...PROGRAMS.map((name) =>
       defineTag(name, `the program ${name}`, succeeds(`command -v ${name}`)),
