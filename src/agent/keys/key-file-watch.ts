@@ -11,6 +11,7 @@
 
 import { stat } from 'node:fs/promises';
 import { OperationalError } from '../../base/errors.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import { type Keyring, keyIdText } from '../../network/encryption/index.ts';
 import type { AgentContext, Problem } from '../context.ts';
 import type { Logger } from '../log/log.ts';
@@ -19,8 +20,10 @@ import type { KeyManager } from './key-manager.ts';
 
 const POLL_INTERVAL_MS = 2000;
 
-interface KeyFileWatchDependencies extends Pick<AgentContext, 'after'> {
+interface KeyFileWatchDependencies extends Pick<AgentContext, 'after' | 'view'> {
   readonly path: string;
+  /** The copy of the keys in the state directory, if the agent has one. */
+  readonly storedPath: string;
   /** Whether the file's keys replace the agent's, as they do on a gossip-only agent. */
   readonly isFollowed: boolean;
   readonly manager: KeyManager;
@@ -78,20 +81,24 @@ export class KeyFileWatch {
    * a rotation (`quorate key rotate`).
    */
   #leftoverProblem(): Problem | null {
-    const { path, manager } = this.#deps;
+    const { path, storedPath, manager, view } = this.#deps;
     const { keyring } = manager;
     const inFile = this.#keysInFile?.withoutExpired(Date.now()).all ?? [];
     const leftover = inFile.find(({ id }) => keyring.get(id) === undefined);
     // Rotations are routine and never update key files, so an outdated file is expected.
     if (leftover === undefined || keyring.first.isShared) return null;
+    const overwriteHint = `overwrite the file with the key ${keyIdText(keyring.first.id)}`;
     return {
       code: 'key-leftover',
       message:
         `${path} contains the key ${keyIdText(leftover.id)}, which this agent doesn't accept. ` +
         'It would trust that key if it lost its state directory',
+      // If our key hasn't got us into a cluster, the operator has probably corrected the file.
       hint:
-        `unless a change to that key is under way, overwrite the file with the key ` +
-        `${keyIdText(keyring.first.id)}: quorate help security`,
+        view().clusterId === null
+          ? "if that is the cluster's key, stop the agent, " +
+            `run rm ${shellWord(storedPath)}, and start it again. Otherwise ${overwriteHint}`
+          : `unless a change to that key is under way, ${overwriteHint}: quorate help security`,
     };
   }
 
