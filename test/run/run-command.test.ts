@@ -406,7 +406,8 @@ describe('run', () => {
     expect(code).toBe(124);
 
     // Printed once, with the path that was tried, and again at the end with the next step.
-    const start = 'to create or join a cluster: quorate up. To try it out: quorate agent --dev';
+    const start =
+      'to create or join a cluster: quorate up, or without systemd, quorate agent --join HOST. To try it out: quorate agent --dev';
     expect(err.split('\n').slice(0, 2)).toEqual([
       'quorate: waiting: no agent can be reached',
       '  /nowhere/q.sock  no such file (from QUORATE_SOCKET)',
