@@ -55,6 +55,8 @@ if (changes !== '') fail(`commit these changes first, or remove them:\n${changes
 mkdirSync(join(root, '.cache'), { recursive: true });
 const scratch = mkdtempSync(join(root, '.cache/release-'));
 process.on('exit', () => rmSync(scratch, { recursive: true, force: true }));
+// By default, Ctrl-C would end this process without running its `exit` handlers.
+process.on('SIGINT', () => process.exit(130));
 const output = resolve(values.output);
 const existing = existsSync(output) ? readdirSync(output) : [];
 if (existing.length > 0 && !existing.includes('SHA256SUMS')) {
