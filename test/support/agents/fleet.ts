@@ -343,7 +343,7 @@ export interface FleetOptions {
   readonly profile?: ProfileName;
   /** Whether to capture the agents' stdout. Their stderr is captured either way. Default: true. */
   readonly keepsOutput?: boolean;
-  /** The executable to run agents from. Default: this checkout's build. */
+  /** The executable to run agents and commands from. Default: this checkout's build. */
   readonly build?: string;
   /** Flags for the Node process that runs each agent. */
   readonly nodeFlags?: readonly string[];
@@ -534,7 +534,7 @@ export class Fleet {
 
   /** Starts `quorate ARGS…` without waiting for it to exit. `via` is a command prefix. */
   startCommand(args: readonly string[], via: readonly string[] = []): QuorateProcess {
-    const running = new QuorateProcess(args, { via });
+    const running = new QuorateProcess(args, { via, build: this.#options.build ?? executable });
     this.#processes.push(running);
     return running;
   }
