@@ -118,7 +118,8 @@ incident(
       "A new cluster's only seed is a load balancer, which happens to send each host to itself",
     sources: ['hashicorp/consul#3256'],
     fails: 'No cluster forms until you list the hosts. `status` says',
-    message: '10.77.0.254:7946: is this agent itself … If they are running, name them here instead',
+    message:
+      '10.77.0.254:7946: is this agent itself … If the other hosts are running, name them here instead',
   },
   async ({ keepsSaying, untilSaid }) => {
     const { hosts, router, h1 } = await newSite(3);
