@@ -55,8 +55,6 @@ if (changes !== '') fail(`commit these changes first, or remove them:\n${changes
 mkdirSync(join(root, '.cache'), { recursive: true });
 const scratch = mkdtempSync(join(root, '.cache/release-'));
 process.on('exit', () => rmSync(scratch, { recursive: true, force: true }));
-// By default, Ctrl-C would end this process without running its `exit` handlers.
-process.on('SIGINT', () => process.exit(130));
 const output = resolve(values.output);
 const existing = existsSync(output) ? readdirSync(output) : [];
 if (existing.length > 0 && !existing.includes('SHA256SUMS')) {
@@ -150,6 +148,9 @@ function useThrowawayKeyring() {
   // The scratch folder won't do, because its path may be too long for that agent's socket.
   const keyring = mkdtempSync(join(tmpdir(), 'quorate-keyring-'));
   process.env.GNUPGHOME = keyring;
+  // Ctrl-C would end this process without running its `exit` handlers. We ignore it here, and exit
+  // because it makes the current child fail.
+  process.on('SIGINT', () => {});
   process.on('exit', () => {
     spawnSync('gpgconf', ['--kill', 'all']);
     spawnSync('gpgconf', ['--remove-socketdir']);
