@@ -110,3 +110,22 @@ test('each fence is reported before the next lease, even while the disk hangs', 
   const types = n4.events.map(({ type }) => type).filter((type) => /^(fenced|quorate)$/.test(type));
   expect(types).toStrictEqual(['quorate', 'fenced', 'quorate', 'fenced', 'quorate']);
 });
+
+test('a fence that is reported late names the session that it ended, not the next one', () => {
+  const { cluster, all } = atRest(4, { maxVoters: 3 });
+  const [n1, n2, n3, n4] = all;
+  n4.isDiskHeld = true;
+  cluster.cut([n1, n2, n3], [n4]);
+  cluster.pass(6000);
+  cluster.heal();
+  cluster.pass(10_000);
+  const sessionsIn = (type: string) =>
+    n4.events
+      .filter((event) => 'sessionNumber' in event)
+      .filter((event) => event.type === type)
+      .map(({ sessionNumber }) => sessionNumber);
+  const [ended, next] = sessionsIn('quorate');
+  expect(next).toBeGreaterThan(ended!);
+  expect(sessionsIn('fenced')).toStrictEqual([ended]);
+  expect(sessionsIn('fence-done')).toStrictEqual([ended]);
+});

@@ -30,6 +30,11 @@ export class Fence {
   readonly #self: LocalNode;
   readonly #cluster: Readonly<CurrentCluster>;
   readonly #lateness: Lateness;
+  /**
+   * The session that the last fence ended. On a slow disk, we may already have the next one when
+   * we emit that fence's events.
+   */
+  #fencedSession = 0;
   /** The reason to put in the `fenced` event, or null if no such event is pending. */
   #pendingFencedReason: string | null = null;
   /** Whether the `fence-done` event is waiting for `fenced` to be emitted first. */
@@ -84,6 +89,7 @@ export class Fence {
 
     this.#isPlannedLeave = state.departure?.plan.kind === 'left' && this.#self.session === null;
     if (this.#isPlannedLeave) return members.emitOwnEnd('left', step);
+    this.#fencedSession = this.#self.sessionNumber;
     this.#pendingFencedReason = message;
     // If the disk has failed, we can't store the reason, so lifecycle.ts emits `fenced` at once.
     if (reason !== 'storage') step.persist((later) => this.emitFenced(later));
@@ -97,12 +103,11 @@ export class Fence {
 
   /** Emits `fenced`, which starts the hooks, at most once per fence. */
   emitFenced(step: Step): void {
-    const { info, sessionNumber } = this.#self;
     if (this.#pendingFencedReason === null) return;
     step.emit({
       type: 'fenced',
-      member: info.name,
-      sessionNumber,
+      member: this.#self.info.name,
+      sessionNumber: this.#fencedSession,
       reason: this.#pendingFencedReason,
     });
     this.#pendingFencedReason = null;
@@ -119,8 +124,11 @@ export class Fence {
       return;
     }
     this.#isDonePending = false;
-    const { info, sessionNumber } = this.#self;
-    const reason = 'everything that ran under the lease has ended';
-    step.emit({ type: 'fence-done', member: info.name, sessionNumber, reason });
+    step.emit({
+      type: 'fence-done',
+      member: this.#self.info.name,
+      sessionNumber: this.#fencedSession,
+      reason: 'everything that ran under the lease has ended',
+    });
   }
 }
