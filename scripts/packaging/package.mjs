@@ -145,6 +145,8 @@ function buildRpm(pkg, path) {
     tree,
     _topdir: join(scratch, 'rpm'),
     _tmppath: scratch,
+    // Debian's rpm would otherwise create a database in the user's home directory.
+    _dbpath: join(scratch, 'rpmdb'),
     _rpmdir: scratch,
     _rpmfilename: 'built.rpm',
     // Get the same bytes on every machine. That includes using two xz threads even on one core.
